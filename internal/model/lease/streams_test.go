@@ -8,8 +8,8 @@ import (
 	"eggsfs/wire"
 )
 
-// TestReplacedStreamEnds: after a partition, the request of an abandoned connection arrived after that of its
-// successor. The holder kept a stream that got no recalls, so other mounts waited for its files without limit.
+// TestReplacedStreamEnds: after a partition, the request of an abandoned connection may arrive after that of its
+// successor. The holder must not keep a stream that gets no recalls: other mounts would wait for its files.
 func TestReplacedStreamEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Streams

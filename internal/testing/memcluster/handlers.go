@@ -78,7 +78,7 @@ func (n *Node) handlers(s *wire.Server) {
 		if err := q.UnmarshalVT(body); err != nil {
 			return err
 		}
-		return n.w.holders.ServeIn(ctx, 0, q.Holder, from, func(r *wire.Recall) error { return send(r) })
+		return n.streams.ServeIn(ctx, 0, q.Holder, from, func(r *wire.Recall) error { return send(r) })
 	})
 	s.HandleStream(wire.MethodWatchRoutes, func(ctx context.Context, _ []byte, _ *wire.Hello,
 		send func(wire.Message) error,

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/model/lease"
 	"eggsfs/internal/node/authz"
 	"eggsfs/internal/testing/ports"
 	"eggsfs/internal/testing/wait"
@@ -22,6 +23,7 @@ type Node struct {
 	network wire.Network
 	w       *World
 	index   int
+	streams lease.Streams
 	mu      sync.Mutex
 	listen  *wire.Listener
 	server  *wire.Server

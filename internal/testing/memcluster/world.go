@@ -52,7 +52,7 @@ type World struct {
 	state   *statestore.Store
 	keys    *KeyCount
 	skew    atomic.Int64 // how far the groups' clock is ahead
-	holders holders
+	recalls atomic.Int64
 	commit  atomic.Int64 // set by SlowCommits
 	moving  atomic.Int64 // the group that Moving named, plus 1; 0: none
 	cdc     *cdc.CDC
@@ -215,7 +215,7 @@ func (w *World) Shard(id eggs.ShardID) *raftshard.Shard {
 	s := raftshard.New(raftshard.Config{
 		Shard: id, Group: g, Machine: m,
 		Key: w.Key, Blocks: w, Clock: w.clock, Version: func() uint32 { return w.Protocol },
-		Holders: &w.holders, Topology: w.Topology, Writable: w.writable,
+		Holders: holders{w, id.Group()}, Topology: w.Topology, Writable: w.writable,
 		Peers: func(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
 			return w.Shard(eggs.ShardID(q.Shard)).Query(ctx, q)
 		},
@@ -237,19 +237,37 @@ func (w *World) Shard(id eggs.ShardID) *raftshard.Shard {
 	return s
 }
 
-// holders counts the recalls that it sends.
+// holders reaches the clients of a shard, and counts its recalls.
 type holders struct {
-	lease.Streams
-	recalls atomic.Int64
+	w     *World
+	group eggs.GroupID
 }
 
-func (h *holders) Recall(holder uint64, r *wire.Recall) {
-	h.recalls.Add(1)
-	h.Streams.Recall(holder, r)
+// streams returns those of the shard's leader. One shard stands for all replicas, so they are another node's while a
+// holder is connected only there.
+func (h holders) streams(holder uint64) *lease.Streams {
+	leader, nodes := max(h.w.Leader(h.group), 0), h.w.Nodes
+	for i := range nodes {
+		if s := &nodes[(leader+i)%len(nodes)].streams; s.Connected(holder) {
+			return s
+		}
+	}
+	return &nodes[leader].streams
+}
+
+func (h holders) Connected(holder uint64) bool { return h.streams(holder).Connected(holder) }
+
+func (h holders) Process(holder uint64, volume eggs.InodeID) *wire.Process {
+	return h.streams(holder).Process(holder, volume)
+}
+
+func (h holders) Recall(holder uint64, r *wire.Recall) {
+	h.w.recalls.Add(1)
+	h.streams(holder).Recall(holder, r)
 }
 
 // Recalls returns how many recalls of leases and registrations the shards have sent.
-func (w *World) Recalls() int { return int(w.holders.recalls.Load()) }
+func (w *World) Recalls() int { return int(w.recalls.Load()) }
 
 // SlowCommits has each later entry take d. In a bubble, elapsed time then counts the commits that a caller waits for.
 func (w *World) SlowCommits(d time.Duration) { w.commit.Store(int64(d)) }
