@@ -94,3 +94,13 @@ func (f *changeable) publishRenamedLog() {
 		_ = f.commit() // it logs a failure, and the next poll or close tries again
 	}
 }
+
+// hasLostAllLinks reports whether the overwritten file was linked since its open, and has lost all names. What has its
+// old name is then known to be unrelated, even without a write lease. io is held.
+func (f writeOnce) hasLostAllLinks() bool {
+	if f.origin() == 0 || f.base.Anchor != 0 || f.info().at.inAnchor() {
+		return false
+	}
+	a, err := f.fs.client.Stat(f.fs.ctx, f.origin())
+	return err == nil && a.Anchor != 0 && a.Links == 0
+}

@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
 
@@ -109,5 +110,21 @@ func TestDeferredFileLosesItsName(t *testing.T) {
 		time.Sleep(time.Minute)
 		m.fails("sync", m.Sync(), eggs.IO)
 		m.has("f", "winner", late)
+	})
+}
+
+// TestUnleasedOverwriteOfDeletedLinks: a mount that had missed a file's first link replaced an unrelated file.
+func TestUnleasedOverwriteOfDeletedLinks(t *testing.T) {
+	old := memcluster.Config{Protocol: wire.WriteLeaseVersion - 1}
+	runOnNodes(t, old, client.Options{}, &wire.Policies{}, func(a *testFS) {
+		a.putElsewhere("f", "old")
+		h, b := a.open("f", toCopy), a.second()
+		a.writeAt(h, 0, "late")
+		_, err := b.Link(Caller{}, b.open("f", unix.O_RDONLY).node, eggs.Root, "g")
+		b.ok(err)
+		a.putElsewhere("f", "unrelated")
+		b.ok(b.Unlink(Caller{}, eggs.Root, "g"))
+		a.closeFile(h)
+		a.has("f", "unrelated", "late")
 	})
 }

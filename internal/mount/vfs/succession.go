@@ -170,7 +170,7 @@ func (f writeOnce) findReplaced(firstTry bool) (*client.Succession, error) {
 	switch {
 	case failed:
 		f.counted = linkSize{}
-	case e.Attr == nil && at.inAnchor():
+	case e.Attr == nil && at.inAnchor(), isNewer && f.hasLostAllLinks():
 		f.becomeOrphan(claim.Removed)
 	default:
 		f.mergeReplaced(e, false)
