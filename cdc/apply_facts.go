@@ -32,6 +32,8 @@ func (a *applier) fact(r *wire.CdcRequest) *wire.CdcReply {
 		e = a.putCluster(op.PutCluster)
 	case *wire.CdcRequest_PutKey:
 		e = a.putKey(op.PutKey)
+	case *wire.CdcRequest_PutBackup:
+		a.putBackup(op.PutBackup)
 	default:
 		e = refusal("cdc.Facts", eggs.Unsupported, 0, "", "the operation has no handler")
 	}

@@ -308,6 +308,7 @@
 //	0c root(8) name             NamedSnapshot. This and the next since version 16
 //	0d root(8)                  SnapshotSchedule
 //	0e volume(8)                Mirror. Since version 17
+//	0f                          Backups. Since version 26
 //	10 …                        sessions, see statestore.Sessions
 //
 // An entry of the log is a CdcEntry: the requests that came while the last one was committed, and preallocated inodes

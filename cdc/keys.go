@@ -24,12 +24,14 @@ const (
 	prefixSnapshot    = 0x0c
 	prefixSchedule    = 0x0d
 	prefixMirror      = 0x0e
+	prefixBackups     = 0x0f
 	prefixSession     = 0x10
 )
 
 var (
 	keyState   = []byte{prefixState}
 	keyCluster = []byte{prefixCluster}
+	keyBackups = []byte{prefixBackups}
 )
 
 // key8 returns a prefix and a number, big-endian, so that keys sort like the numbers.

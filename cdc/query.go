@@ -36,6 +36,8 @@ func (c *CDC) Query(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, err
 	case *wire.CdcQuery_ListMirrors:
 		limit := min(cmp.Or(query.ListMirrors.GetLimit(), mirrorsPage), mirrorsPage)
 		return &wire.CdcAnswer{Mirrors: listMirrors(view, query.ListMirrors.GetAfter(), int(limit))}, nil
+	case *wire.CdcQuery_ListBackups:
+		return &wire.CdcAnswer{Backups: listBackups(view, query.ListBackups.GetShard())}, nil
 	case *wire.CdcQuery_ListKeys:
 		return &wire.CdcAnswer{Keys: c.listKeys(query.ListKeys.GetIds())}, nil
 	}

@@ -119,6 +119,8 @@ func Revive(gen Generation, now eggs.Time, next func() (k, v []byte, err error))
 				key.Revoked = int64(now)
 			}
 			m = key
+		case prefixBackups: // the original cluster may have erased the versions of earlier backups since
+			m = &wire.Backups{}
 		case prefixSession:
 			if len(k) == 2 && len(v) == 8 { // how many there were, from which the next one gets its id
 				v = binary.BigEndian.AppendUint64(nil, max(binary.BigEndian.Uint64(v), uint64(now)))

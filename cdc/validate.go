@@ -171,6 +171,10 @@ func validateFact(r *wire.CdcRequest) *wire.Error {
 			len(k.Role) > maxFactText {
 			return bad("a key needs an id, a name and a role")
 		}
+	case *wire.CdcRequest_PutBackup:
+		if !op.PutBackup.GetFinished() && len(op.PutBackup.GetTimes()) != eggs.Shards {
+			return bad("a backup needs a time for each shard")
+		}
 	case *wire.CdcRequest_PutCluster:
 		if op.PutCluster == nil || op.PutCluster.Replicas > maxVoters {
 			return bad("a cluster has 1 to 9 replicas of each group")

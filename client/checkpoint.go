@@ -42,20 +42,23 @@ func (f *transientFile) construct() *wire.Verb {
 }
 
 // markCheckpoint follows a Save. It sends the label if that has changed. The caller owns the file.
-func (f *transientFile) markCheckpoint(ctx context.Context) error {
+//
+// The shard refuses the requests of a Save if earlier bytes are lost. So an idle one, which had nothing to send, asks.
+func (f *transientFile) markCheckpoint(ctx context.Context, idle bool) error {
 	f.mu.Lock()
 	c, l := &f.content.checkpoint, f.label()
-	due := c.keep != private.KeepNothing && f.cookie != nil && c.sent != l
+	set := &wire.SetAttr{Id: uint64(f.id), Cookie: f.cookie}
 	f.mu.Unlock()
-	if !due {
+	switch {
+	case set.Cookie == nil:
+		return nil
+	case c.keep != private.KeepNothing && c.sent != l:
+		set.KeepAs = l.name
+		set.Set, set.Mode, set.Uid, set.Gid = setMode|setUID|setGID, l.mode, l.uid, l.gid
+	case !idle || !f.c.coversOpenFiles():
 		return nil
 	}
-	_, err := f.request(ctx, func() []*wire.Verb {
-		return []*wire.Verb{setAttrVerb(&wire.SetAttr{
-			Id: uint64(f.id), Cookie: f.cookie, KeepAs: l.name,
-			Set: setMode | setUID | setGID, Mode: l.mode, Uid: l.uid, Gid: l.gid,
-		})}
-	})
+	_, err := f.request(ctx, func() []*wire.Verb { return []*wire.Verb{setAttrVerb(set)} })
 	if err == nil {
 		c.sent = l
 	}
@@ -68,10 +71,11 @@ func (p privateMethods) ArchiveAbandoned(ctx context.Context, f *wire.TransientF
 		return false, nil
 	}
 	var retention eggs.SnapshotPolicy
+	var version eggs.InodeID
 	e, err := c.effective(ctx, dir)
 	if err == nil {
 		retention = e.p.Snapshot
-		err = c.archiveCopy(ctx, id, dir, f.Name, e.volume)
+		version, err = c.archiveCopy(ctx, id, dir, f.Name, e.volume)
 	}
 	switch eggs.KindOf(err) {
 	case eggs.NotExist, eggs.NotDir, eggs.IsDir, eggs.Invalid, eggs.ReadOnly, eggs.Permission:
@@ -81,20 +85,39 @@ func (p privateMethods) ArchiveAbandoned(ctx context.Context, f *wire.TransientF
 		err = nil
 	}
 	if err == nil {
-		err = errkind.IgnoreNotExist(c.Discard(ctx, id))
+		err = errkind.IgnoreNotExist(c.markArchived(ctx, f, version))
 	}
 	return err == nil, failIn("Archive", dir, f.Name, err)
 }
 
-// archiveCopy archives a file that shares the spans of an unfinished one, whose last span may be incomplete.
-func (c *Client) archiveCopy(ctx context.Context, id, dir eggs.InodeID, name string, volume eggs.InodeID) error {
+// markArchived lets a checkpoint wait for its writer while a version exists. It discards one that has no version in its
+// own shard.
+func (c *Client) markArchived(ctx context.Context, f *wire.TransientFile, version eggs.InodeID) error {
+	id := eggs.InodeID(f.Id)
+	if version == 0 || version.Shard() != id.Shard() || !c.coversOpenFiles() {
+		return c.Discard(ctx, id)
+	}
+	err := c.apply(ctx, id, &wire.Verb{Verb: &wire.Verb_MarkArchived{MarkArchived: &wire.MarkArchived{
+		File: f.Id, Deadline: f.Deadline, Version: uint64(version),
+	}}})
+	if k := eggs.KindOf(err); k == eggs.Conflict || k == eggs.ReadOnly { // its writer has returned
+		return nil
+	}
+	return err
+}
+
+// archiveCopy archives a file that shares the spans of an unfinished one, whose last span may be incomplete. It returns
+// that file, or 0 if it has archived none.
+func (c *Client) archiveCopy(
+	ctx context.Context, id, dir eggs.InodeID, name string, volume eggs.InodeID,
+) (eggs.InodeID, error) {
 	a, r, err := c.openUnfinished(ctx, id)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer r.Close()
 	if a.Volume != 0 && a.Volume != eggs.Root && a.Volume != volume { // a confined key can name any directory
-		return eggs.E("", eggs.Permission, "the file was written in another volume")
+		return 0, eggs.E("", eggs.Permission, "the file was written in another volume")
 	}
 	o := unfinishedOptions(&a)
 	o.Beside, o.Unregistered = id, true
@@ -102,7 +125,7 @@ func (c *Client) archiveCopy(ctx context.Context, id, dir eggs.InodeID, name str
 	defer o.Charge.Release()
 	w, err := c.create(ctx, dir, name, o)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer w.Abort()
 	job := share.Copy{To: w, From: share.Source{ID: id, Cookie: c.o.Key.Cookie(id)}, Size: r.Size()}
@@ -112,15 +135,16 @@ func (c *Client) archiveCopy(ctx context.Context, id, dir eggs.InodeID, name str
 		return extents, false, err
 	}
 	if err := job.Run(); err != nil || job.Size == 0 {
-		return err
-	}
-	if err := w.Save(ctx); err != nil {
-		return err
+		return 0, err
 	}
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
-	if err = w.archive(ctx); err == nil { // Archive would leave a second copy after an error
-		w.abandon(false)
+	if err := w.save(ctx); err != nil {
+		return 0, err
 	}
-	return err
+	if err := w.archive(ctx); err != nil { // Archive would leave a second copy
+		return 0, err
+	}
+	w.abandon(false)
+	return w.ID(), nil
 }

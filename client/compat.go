@@ -34,6 +34,9 @@ func (c *Client) storesActors() bool { return c.protocol() >= wire.ActorVersion 
 // keepsCheckpoints reports whether files under construction are known to outlast their writers on request.
 func (c *Client) keepsCheckpoints() bool { return c.protocol() >= wire.WritebackVersion }
 
+// coversOpenFiles reports whether shards repair files under construction, and keep a checkpoint after its archiving.
+func (c *Client) coversOpenFiles() bool { return c.protocol() >= wire.OpenFilesVersion }
+
 // renamesTouch reports whether renames are known to advance the ctime of files.
 func (c *Client) renamesTouch() bool { return c.protocol() >= wire.RenameCtimeVersion }
 

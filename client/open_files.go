@@ -5,6 +5,10 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/progress"
+	"eggsfs/wire"
 )
 
 // openFiles tracks the writers to keep alive.
@@ -38,12 +42,59 @@ func (o *openFiles) dueWriters(now time.Time) (due []*writer) {
 	all := slices.Collect(maps.Keys(o.writers))
 	o.mu.Unlock()
 	for _, w := range all {
-		w.mu.Lock()
-		if !w.ended && now.Sub(w.keptAlive) > keepAliveAfter {
-			w.keptAlive = now
+		if w.beginKeepAlive(now) {
 			due = append(due, w)
 		}
-		w.mu.Unlock()
 	}
 	return due
+}
+
+// beginKeepAlive reports whether one is due. It also is when a written span has waited a whole tick for the next one,
+// whose request would attach it: repair covers it only from then on.
+func (w *writer) beginKeepAlive(now time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.ended || w.keeping {
+		return false
+	}
+	waited := w.waiting
+	w.waiting = nil
+	if n := len(w.content.unattached); n > 0 && w.err == nil && w.content.unattached[n-1].finished() {
+		w.waiting = w.content.unattached[n-1]
+	}
+	idle := waited != nil && waited == w.waiting && w.c.coversOpenFiles()
+	w.keeping = idle || now.Sub(w.keptAlive) > keepAliveAfter
+	if w.keeping {
+		w.keptAlive = now
+	}
+	return w.keeping
+}
+
+// keepAlive sends a small request, so that the file and its session do not expire, and attaches the written spans. The
+// writer would not survive a failure of that second request, so an outage has to meet the first.
+func (w *writer) keepAlive() {
+	ctx, cancel := w.c.limit(progress.Isolate(w.ctx))
+	defer cancel()
+	_, err := w.request(ctx, func() []*wire.Verb {
+		if w.cookie == nil {
+			return nil // an empty request keeps the session
+		}
+		return []*wire.Verb{setAttrVerb(&wire.SetAttr{
+			Id: uint64(w.id), Cookie: w.cookie, Set: setMode, Mode: w.attrs.ModeWithoutACL(),
+		})}
+	})
+	if err != nil {
+		w.c.log.Warn("an open file may expire", "file", w.ID(), "err", err)
+		if eggs.KindOf(err) == eggs.Expired {
+			w.setError(err)
+		}
+	} else if w.wmu.TryLock() { // otherwise it is being written
+		if u := w.spans.last; u != nil && u.finished() && w.usable() == nil {
+			_ = w.spans.attachSpans() // an error is kept in w.err
+		}
+		w.wmu.Unlock()
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.keeping = false
 }

@@ -14,7 +14,7 @@ import (
 	"eggsfs/wire"
 )
 
-// BlockSpan is a span of blocks of a linked file, as it was when it was fetched.
+// BlockSpan is a span of blocks of a file, as it was when it was fetched.
 type BlockSpan struct {
 	File   eggs.InodeID
 	Offset int64 // in the file, bytes
@@ -45,7 +45,8 @@ func (b *BlockSpan) BlockIDs() []uint64 {
 }
 
 // BlockSpans lists spans of a file from offset on, without inline ones. next is the offset of the next page, or 0 at
-// the end. Kind NotExist when the file is gone, Permission while it is under construction or being destroyed.
+// the end. Kind NotExist when the file is gone, Permission while it is being destroyed. Of a file under
+// construction it lists the certified spans, from protocol 26 on and for the cluster key; otherwise Kind Permission.
 func (c *Client) BlockSpans(ctx context.Context, id eggs.InodeID, offset int64) (
 	spans []*BlockSpan, next int64, err error,
 ) {

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"sync"
 
 	"eggsfs/eggs"
@@ -95,8 +97,8 @@ func (f *transientFile) renew(ctx context.Context) error {
 	}
 }
 
-// request sends verbs in the file's session. If the session expired before they were applied, it gets a new session,
-// and a new id unless the file is constructed. It then calls verbs again.
+// request sends verbs in the file's session. If the session has expired, it gets a new session, and a new id
+// unless the file is constructed. It then calls verbs again.
 func (f *transientFile) request(ctx context.Context, verbs func() []*wire.Verb) (*wire.ShardReply, error) {
 	return f.requestFor(ctx, nil, verbs)
 }
@@ -106,9 +108,13 @@ func (f *transientFile) request(ctx context.Context, verbs func() []*wire.Verb) 
 func (f *transientFile) requestFor(ctx context.Context, op *pendingOp, verbs func() []*wire.Verb) (
 	*wire.ShardReply, error,
 ) {
+	appended := false // by an attempt whose answer was lost
 	for try := 0; ; try++ {
 		f.mu.Lock()
 		ch, v := shardChange{shard: f.shard, session: f.sess, pending: op}, verbs()
+		if appended {
+			v = slices.DeleteFunc(v, appendsContent)
+		}
 		if len(v) > 0 && v[len(v)-1].GetLinkFile() != nil {
 			ch.claim = f.reservation()
 		}
@@ -119,8 +125,13 @@ func (f *transientFile) requestFor(ctx context.Context, op *pendingOp, verbs fun
 			f.idMaybeUsed = true
 			f.mu.Unlock()
 		}
-		if eggs.KindOf(err) != eggs.BadSession || try == 2 || op != nil {
-			return reply, err
+		if !errors.Is(err, eggs.BadSession) || try == 2 || op != nil {
+			return reply, f.asExpired(err)
+		}
+		if eggs.KindOf(err) == eggs.Indeterminate {
+			if appended, err = f.findOutcome(ctx, v, err); err != nil {
+				return nil, err
+			}
 		}
 		if err := f.renew(ctx); err != nil {
 			return nil, err

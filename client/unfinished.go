@@ -137,14 +137,20 @@ func (c *Client) openUnfinished(ctx context.Context, id eggs.InodeID) (Attr, *fi
 	if err != nil {
 		return a, nil, err
 	}
+	size, err := c.certifiedSize(ctx, id, cookie)
+	if err != nil {
+		return a, nil, err
+	}
+	return a, c.reads.NewReader(id, cookie, size), nil
+}
+
+// certifiedSize returns how many bytes of a file under construction can be read.
+func (c *Client) certifiedSize(ctx context.Context, id eggs.InodeID, cookie []byte) (int64, error) {
 	ans, err := c.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(id.Shard()),
 		Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{File: uint64(id), Length: 1, Cookie: cookie}},
 	})
-	if err != nil {
-		return a, nil, err
-	}
-	return a, c.reads.NewReader(id, cookie, int64(ans.GetGetSpans().GetSize())), nil
+	return int64(ans.GetGetSpans().GetSize()), err
 }
 
 // unfinishedOptions are those of a copy of an unfinished file.

@@ -14,8 +14,6 @@ import (
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/share"
-	"eggsfs/internal/progress"
-	"eggsfs/wire"
 )
 
 // Limits of writers.
@@ -46,6 +44,8 @@ type writer struct {
 	pending   *pendingFile // what a deferred Close has handed to write-behind; setting it takes wmu too
 	isHolder  bool         // other files may share its own spans
 	keptAlive time.Time    // time of the last keepAlive
+	keeping   bool         // a keepAlive is in progress
+	waiting   *spanUpload  // the last unattached span, if it was written at the last tick
 }
 
 // FileWriter is a Writer with all the methods that the writers of a Client have. It is for the mount, and may grow:
@@ -231,27 +231,4 @@ func (w *writer) Rename(name string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.name = name
-}
-
-// keepAlive sends a small request, so that the file and its session do not expire.
-func (w *writer) keepAlive() {
-	ctx, cancel := w.c.limit(progress.Isolate(w.ctx))
-	defer cancel()
-	if w.wmu.TryLock() { // otherwise it is being written
-		if u := w.spans.last; u != nil && u.finished() {
-			_ = w.spans.attachSpans() // scratch files expire too; an error is kept in w.err
-		}
-		w.wmu.Unlock()
-	}
-	_, err := w.request(ctx, func() []*wire.Verb {
-		if w.cookie == nil {
-			return nil // an empty request keeps the session
-		}
-		return []*wire.Verb{setAttrVerb(&wire.SetAttr{
-			Id: uint64(w.id), Cookie: w.cookie, Set: setMode, Mode: w.attrs.ModeWithoutACL(),
-		})}
-	})
-	if err != nil {
-		w.c.log.Warn("an open file may expire", "file", w.ID(), "err", err)
-	}
 }

@@ -11,7 +11,8 @@ import (
 // Saver is a Writer that can make a file durable before it has a name. The writers of a Client implement it.
 type Saver interface {
 	Writer
-	// Save makes what was written durable. Until Close it has no name; Unfinished lists it.
+	// Save makes what was written durable. Until Close it has no name; Unfinished lists it. Save and Close fail
+	// with Kind IO if the cluster knows that it has lost some of these bytes.
 	Save(ctx context.Context) error
 	// Leave ends the writer. The saved content is retained for UnfinishedLife.
 	Leave()
@@ -21,9 +22,12 @@ type Saver interface {
 func (w *writer) Save(ctx context.Context) error {
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
+	w.mu.Lock()
+	idle := w.content.attached == w.content.size()
+	w.mu.Unlock()
 	err := w.save(ctx)
 	if err == nil {
-		err = w.markCheckpoint(ctx)
+		err = w.markCheckpoint(ctx, idle)
 	}
 	return failIn("Save", w.ID(), w.name, err)
 }

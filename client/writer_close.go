@@ -228,7 +228,7 @@ func (w *writer) abandon(scrap bool) {
 	w.end()
 	w.leaveClaim()
 	switch verbs := w.scrapVerbs(scrap); {
-	case isHolder: // repair and the safety counts cover its shared spans only once it is scrapped
+	case isHolder: // before protocol 26, repair covers its shared spans only once it is scrapped
 		w.scrapper(verbs)()
 	case len(verbs) > 0:
 		w.c.spawn(w.scrapper(verbs))

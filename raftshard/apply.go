@@ -38,6 +38,7 @@ type Machine struct {
 	hasEdges   atomic.Bool              // state.edges is not 0
 	narrow     atomic.Uint64            // as state.narrow
 	hasBlocks  atomic.Bool              // state.blocks is not 0
+	hasDamage  atomic.Bool              // a covered file has a damaged block
 	time       atomic.Int64             // as state.time
 	changed    atomic.Int64             // no verb has had an effect after this time of the group
 	guards     atomic.Bool              // a volume may have a guard
@@ -105,6 +106,7 @@ func (m *Machine) Restored(r statestore.Reader) {
 	m.epochs = readEpochs(r)
 	m.guards.Store(len(Guards(r)) > 0)
 	m.hasBlocks.Store(st.blocks > 0)
+	m.noteDamage(r)
 	version := uint32(0)
 	if v, ok := r.Get([]byte{tableVersion}); ok {
 		version = binary.BigEndian.Uint32(v)
@@ -260,6 +262,7 @@ func (a *apply) tick() eggs.Time {
 
 // finish writes what the entry changed and remembers the state.
 func (a *apply) finish() {
+	a.flushCoverage()
 	a.flushRisks()
 	a.flush()
 	a.state.time = max(a.state.time, a.first)

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/safety"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 
@@ -17,7 +18,7 @@ type fileRisks struct {
 	was    counted // before the entry
 }
 
-// counted is what a file contributes to the shard's totals. It is zero for a file that is not linked or has no risks.
+// counted is what a file contributes to the shard's totals. It is zero for a file that is not covered or has no risks.
 type counted struct {
 	risks safety.Risks
 	size  uint64
@@ -39,7 +40,22 @@ func (r *RiskRecord) contribution() counted {
 	if r.GetCounted() == 0 {
 		return counted{}
 	}
-	return counted{r.union(), r.Counted}
+	risks := r.union()
+	for bit, n := range r.Spans {
+		if n == 1 {
+			risks &^= safety.Risks(r.Uncertified) & (1 << bit)
+		}
+	}
+	return counted{risks, r.Counted}
+}
+
+// cover records how much of its file counts in the totals.
+func (r *RiskRecord) cover(tx statestore.Reader, id eggs.InodeID, f coveredFile) {
+	r.Counted, r.Uncertified = f.end, 0
+	if f.end < f.GetSize() {
+		last, _ := load[SpanRecord](tx, key2(tableSpan, id, f.end))
+		r.Uncertified = last.GetRisks()
+	}
 }
 
 // risksOf loads a file's record, so that flushRisks brings the totals up to date for it.
@@ -74,7 +90,7 @@ func (a *apply) setRisks(id eggs.InodeID, s *span, risks safety.Risks) {
 	s.SpanRecord.Risks = uint32(risks)
 }
 
-// recountRisks is called when a file becomes linked or transient: only linked files are in the totals.
+// recountRisks is called when a file becomes linked or transient: only covered files are in the totals.
 func (a *apply) recountRisks(id eggs.InodeID) {
 	if a.countsSafety() && id != a.constructed { // a file that this entry began has no stored record
 		a.risksOf(id)
@@ -86,17 +102,21 @@ func (a *apply) flushRisks() {
 	for _, f := range a.risks {
 		f.rec.Counted = 0
 		if f.rec.union() != 0 {
-			f.rec.Counted = a.files.getInAnyVolume(a.tx, f.id).GetSize()
+			f.rec.cover(a.tx, f.id, a.covered(f.id))
 			a.tx.Set(key1(tableRisks, f.id), encode(f.rec))
 		} else if f.stored {
 			a.tx.Delete(key1(tableRisks, f.id))
 		}
+		a.noteRisks(f)
 		is := f.rec.contribution()
 		if is == f.was {
 			continue
 		}
 		a.addTotal(f.was.risks, -1, -int64(f.was.size))
 		a.addTotal(is.risks, 1, int64(is.size))
+		if (is.risks^f.was.risks)&safety.HasDamage != 0 {
+			a.m.noteDamage(a.tx)
+		}
 		for class, risk := range listedRisks {
 			if is.risks&^f.was.risks&risk != 0 {
 				a.tx.Set(unsafeKey(class, f.id), nil)
@@ -105,6 +125,22 @@ func (a *apply) flushRisks() {
 			}
 		}
 	}
+}
+
+// noteRisks keeps TransientRecord.HasRisks, which saves the other files under construction a read in each entry.
+func (a *apply) noteRisks(f fileRisks) {
+	has := f.rec.union() != 0
+	if a.version() < wire.OpenFilesVersion || !has && !f.stored || a.files.getInAnyVolume(a.tx, f.id) != nil {
+		return
+	}
+	if t := a.transient.getInAnyVolume(a.tx, f.id); t != nil && t.HasRisks != has {
+		t.HasRisks = has
+		a.transient.touch(a.tx, f.id)
+	}
+}
+
+func (m *Machine) noteDamage(r statestore.Reader) {
+	m.hasDamage.Store(allRisks(r)&safety.HasDamage != 0)
 }
 
 func unsafeKey(class int, id eggs.InodeID) []byte {

@@ -158,7 +158,7 @@ func (a *apply) assessSpans(v *wire.AssessSpans) (*wire.Result, error) {
 
 // markDamaged records which blocks of a linked file's span are damaged.
 func (a *apply) markDamaged(v *wire.MarkDamaged) (*wire.Result, error) {
-	file, offset, s, err := a.linkedSpan(v.File, v.Offset)
+	file, offset, s, err := a.coveredSpan(v.File, v.Offset)
 	if err != nil {
 		return nil, err
 	}

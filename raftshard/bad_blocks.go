@@ -1,6 +1,7 @@
 package raftshard
 
 import (
+	"slices"
 	"sync"
 
 	"eggsfs/eggs"
@@ -59,7 +60,7 @@ func (a *query) reportBad(v *wire.ReportBad) error {
 	var here []*wire.BadBlock
 	for _, b := range v.GetBlocks() {
 		id := eggs.InodeID(b.GetFile())
-		if f, ok := load[FileRecord](a.r, key1(tableFile, id)); ok && a.sees(f.Volume) {
+		if f := readCovered(a.r, id); f.exists() && a.sees(f.Volume) {
 			here = append(here, b)
 		}
 	}
@@ -67,7 +68,7 @@ func (a *query) reportBad(v *wire.ReportBad) error {
 	return nil
 }
 
-// listFiles lists linked files by id.
+// listFiles lists covered files by id.
 func (a *query) listFiles(v *wire.ListFiles) error {
 	out, limit := &wire.Files{End: true}, listLimit(v.GetLimit())
 	a.r.Scan(key1(tableFile, v.GetAfter()+1), []byte{tableFile + 1}, false, func(k, val []byte) bool {
@@ -79,6 +80,20 @@ func (a *query) listFiles(v *wire.ListFiles) error {
 		}
 		return out.End
 	})
+	end := []byte{tableTransient + 1}
+	if !out.End {
+		end = key1(tableTransient, out.Ids[limit-1])
+	}
+	a.r.Scan(key1(tableTransient, v.GetAfter()+1), end, false, func(k, val []byte) bool {
+		if t := (&TransientRecord{}); t.UnmarshalVT(val) == nil && coverageOf(nil, t).exists() {
+			out.Ids = append(out.Ids, u64(k[1:]))
+		}
+		return true
+	})
+	slices.Sort(out.Ids)
+	if len(out.Ids) > limit {
+		out.Ids, out.End = out.Ids[:limit], false
+	}
 	a.answer.Answer = &wire.ShardAnswer_ListFiles{ListFiles: out}
 	return nil
 }

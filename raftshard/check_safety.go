@@ -74,10 +74,11 @@ func (x *safetyChecker) merge(lo, hi []byte) *indexMerge {
 
 // file must be called in the order of the ids.
 func (x *safetyChecker) file(id eggs.InodeID, f *checkedFile) {
-	rec := &RiskRecord{Spans: f.risks[:], Counted: f.file.GetSize()}
+	rec := &RiskRecord{Spans: f.risks[:]}
 	if rec.union() == 0 {
 		return
 	}
+	rec.cover(x.c.r, id, coverageOf(f.file, f.transient))
 	x.records.expect(key1(tableRisks, id), encode(rec))
 	is := rec.contribution()
 	x.totals[is.risks] = [2]uint64{x.totals[is.risks][0] + 1, x.totals[is.risks][1] + is.size}

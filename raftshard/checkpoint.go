@@ -1,7 +1,11 @@
 package raftshard
 
 import (
+	"slices"
+	"time"
+
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -21,4 +25,60 @@ func (t *TransientRecord) isKept() bool {
 // isExpired reports whether the file belongs to the collector.
 func (t *TransientRecord) isExpired(now eggs.Time) bool {
 	return eggs.Time(t.Deadline) <= now && !t.isKept()
+}
+
+// keepForAdopter lets the scratch file of a checkpoint's span wait for its writer as long as the checkpoint does.
+func (a *apply) keepForAdopter(scratch eggs.InodeID, t *TransientRecord, adopter eggs.InodeID) {
+	if a.version() < wire.OpenFilesVersion || adopter == 0 || adopter == scratch || t.Name != "" {
+		return
+	}
+	if checkpoint := a.transient.get(a.tx, adopter); checkpoint != nil && checkpoint.isKept() {
+		t.Adopter, t.KeptDeadline = uint64(adopter), t.Deadline
+	}
+}
+
+func (a *apply) markArchived(v *wire.MarkArchived) (*wire.Result, error) {
+	id := eggs.InodeID(v.File)
+	t, err := a.unfinished(id)
+	if err != nil {
+		return nil, err
+	}
+	if !t.isKept() || t.Deadline != v.Deadline {
+		return nil, fail(eggs.Conflict, id, "", "its writer has returned")
+	}
+	t.ArchivedAs = v.Version
+	a.transient.touch(a.tx, id)
+	return nil, nil
+}
+
+// maxUncertified is for how long after its deadline a file with an uncertified span waits for its writer: a long
+// weekend. Meanwhile the disks keep a tombstone of each block of the shard that is written and erased.
+const maxUncertified = eggs.Time(72 * time.Hour)
+
+// hasLapsed reports whether an archived checkpoint, or the scratch file of any, no longer waits for its writer.
+func (a *query) hasLapsed(id eggs.InodeID, t *TransientRecord) bool {
+	if wire.SpanState(t.State) == wire.SpanState_DIRTY { // repair can't move that span, so it would hold up a drain
+		leaves := func(b *wire.Block) bool { return a.s.topology().Leaving[eggs.DiskID(b.Disk)] }
+		s, ok := spanRecord(a.r, id, t.File.Last)
+		if !ok || slices.ContainsFunc(s.blocks(), leaves) || a.now-eggs.Time(t.Deadline) > maxUncertified {
+			return true
+		}
+	}
+	if t.Adopter != 0 {
+		checkpoint, ok := load[TransientRecord](a.r, key1(tableTransient, t.Adopter))
+		return !ok || !checkpoint.isKept() || checkpoint.Adopter != 0
+	}
+	version, _ := load[FileRecord](a.r, key1(tableFile, t.ArchivedAs))
+	_, unfinished := findXattr(version.GetXattrs(), fileattr.Unfinished) // a restored version may stay for ever
+	return !unfinished || version.Nameless
+}
+
+// listKept adds a file that has outlasted its deadline to the collector's lists, if there is work for it.
+func (a *query) listKept(out *wire.TransientFiles, f *wire.TransientFile, t *TransientRecord, limit int) {
+	switch {
+	case t.ArchivedAs == 0 && t.Adopter == 0:
+		out.Abandoned = append(out.Abandoned, f)[:min(len(out.Abandoned)+1, limit)]
+	case len(out.Lapsed) < limit && eggs.Time(t.Deadline) <= a.now && a.hasLapsed(eggs.InodeID(f.Id), t):
+		out.Lapsed = append(out.Lapsed, f.Id)
+	}
 }

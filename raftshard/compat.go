@@ -97,3 +97,27 @@ func (d *DirectoryRecord) withEarlierTags() []byte {
 	}
 	return encode(earlier)
 }
+
+// touchUnfinished has flushCoverage examine the files that were under construction before protocol 26.
+func (a *apply) touchUnfinished() {
+	if a.state.transient == 0 {
+		return
+	}
+	var ids []eggs.InodeID
+	a.tx.Scan([]byte{tableTransient}, []byte{tableTransient + 1}, false, func(k, v []byte) bool {
+		if t := (&TransientRecord{}); t.UnmarshalVT(v) == nil && !t.isExpired(a.first) {
+			ids = append(ids, eggs.InodeID(u64(k[1:])))
+		}
+		return true
+	})
+	for _, id := range ids {
+		a.transient.touch(a.tx, id)
+		a.risksOf(id)
+	}
+}
+
+// awaitsCoverage reports whether the shard's next entry will run touchUnfinished. An idle shard gets no entry unless it
+// asks for AssessSpans.
+func (s *Shard) awaitsCoverage(st state) bool {
+	return st.transient > 0 && s.machine.version.Load() < wire.OpenFilesVersion && s.version() >= wire.OpenFilesVersion
+}

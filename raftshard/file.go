@@ -87,6 +87,10 @@ func (a *apply) writing(file uint64) (eggs.InodeID, *TransientRecord, error) {
 	if t.isExpired(a.now) {
 		return id, nil, fail(eggs.Expired, id, "", "")
 	}
+	if a.version() >= wire.OpenFilesVersion && a.listed(a.entry.Lost) {
+		return id, nil, fail(eggs.IO, id, t.Name, "a part of what was written is lost: too few of its blocks are left")
+	}
+	t.ArchivedAs = 0
 	kept := t.isKept()
 	t.Deadline = t.File.limitDeadline(a.now + life(t))
 	if kept {

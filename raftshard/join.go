@@ -73,8 +73,8 @@ func (a *apply) lendSpans(part eggs.InodeID, f *FileRecord, id eggs.InodeID, t *
 	return a.appendExtent(part, f, moved)
 }
 
-// limitDeadline returns the deadline that a file under construction gets in place of t. Repair does not cover such a
-// file, so a client must not keep the spans of a retained one there for long.
+// limitDeadline returns the deadline that a file under construction gets in place of t. Before version 26 repair does
+// not cover such a file, so a client must not keep the spans of a retained one there for long.
 func (f *FileRecord) limitDeadline(t eggs.Time) int64 {
 	if f.LastDeadline != 0 {
 		return min(int64(t), f.LastDeadline)

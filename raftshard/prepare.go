@@ -373,6 +373,7 @@ func (s *Shard) prepare(
 		}
 	}
 	p.run()
+	p.entry.Lost = s.lostVerbs(&p)
 	if p.err != nil {
 		return nil, nil, p.err
 	}

@@ -141,7 +141,7 @@ func (a *apply) checkClearance(p *dirEntry, s *SnapshotRecord, t int64, c *wire.
 
 // endsPresent reports whether the snapshot edge at t has to leave a marker, because the edge before it would otherwise
 // seem to have lasted longer, and might appear in named snapshots. Thinning leaves none: the version that stays stands
-// for the others of its minute or day, and the collector has checked that no snapshot retains those.
+// for the others of its minute or hour, and the collector has checked that no snapshot retains those.
 func (a *apply) endsPresent(p *dirEntry, t eggs.Time, s *SnapshotRecord) bool {
 	if len(a.epochs.Pinned) == 0 || s.Interim {
 		return false

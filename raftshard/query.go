@@ -419,7 +419,10 @@ func (a *query) listTransient(v *wire.ListTransient) error {
 				Size: t.File.GetSize(), Expired: t.isExpired(a.now),
 			}
 			if v.GetDue() && t.isKept() {
-				out.Abandoned = append(out.Abandoned, f)[:min(len(out.Abandoned)+1, limit)]
+				a.listKept(out, f, &t, limit)
+				return true
+			}
+			if t.ArchivedAs != 0 && t.isKept() { // users know it as that version
 				return true
 			}
 			out.Files = append(out.Files, f)

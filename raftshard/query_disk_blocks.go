@@ -38,10 +38,14 @@ func (a *query) blocksOnDisk(v *wire.BlocksOnDisk, left diskPageLimits) error {
 		if uint64(id) == v.GetFile() {
 			from = v.GetOffset()
 		}
-		_, transient := a.r.Get(key1(tableTransient, id))
+		t, transient := load[TransientRecord](a.r, key1(tableTransient, id))
+		covered := uint64(maxFile)
+		if transient {
+			covered = coverageOf(nil, t).end
+		}
 		if !v.GetAll() && !transient && from == 0 && a.mayOmit(id, &left) {
 			out.Omitted += uint64(counts[i])
-		} else if !a.listDiskBlocks(out, v.GetDisk(), id, from, transient, &left) {
+		} else if !a.listDiskBlocks(out, v.GetDisk(), id, from, covered, &left) {
 			break
 		}
 	}
@@ -66,8 +70,9 @@ func (a *query) mayOmit(id eggs.InodeID, left *diskPageLimits) bool {
 }
 
 // listDiskBlocks adds the blocks that a file has on a disk, from an offset on. It returns false if the page is full.
+// Only the blocks before the offset covered must exist.
 func (a *query) listDiskBlocks(
-	out *wire.DiskBlocks, disk uint64, id eggs.InodeID, from uint64, transient bool, left *diskPageLimits,
+	out *wire.DiskBlocks, disk uint64, id eggs.InodeID, from, covered uint64, left *diskPageLimits,
 ) (complete bool) {
 	encoded := binary.LittleEndian.AppendUint64(nil, disk) // as in a record; most spans need no decoding
 	complete = true
@@ -91,7 +96,7 @@ func (a *query) listDiskBlocks(
 				continue
 			}
 			left.items--
-			if transient {
+			if offset >= covered {
 				out.Transient = append(out.Transient, b.Id)
 				continue
 			}

@@ -14,7 +14,7 @@ const maxRanges = 1024
 // getExtents answers with the whole spans in some ranges of a file, by their holders.
 func (a *query) getExtents(v *wire.GetExtents) error {
 	id := eggs.InodeID(v.GetFile())
-	f, size, _, err := a.readable(id, v.GetCookie())
+	f, size, _, err := a.readable(id, v.GetCookie(), false)
 	switch {
 	case err != nil:
 		return err

@@ -29,11 +29,14 @@ func (a *query) listLost(v *wire.ListLost) error {
 	page := a.safetyPage(&wire.CountSafety{Gone: gone, After: u64(position[8:]), Limit: lostPageSpans})
 	out := &wire.LostFiles{Unconfirmed: page.Safety.Reported > 0}
 	for _, id := range page.Unreadable {
-		f, _ := load[FileRecord](a.r, key1(tableFile, id))
+		f, linked := load[FileRecord](a.r, key1(tableFile, id))
+		if !linked { // it is in no tree, but may hold spans of files that are
+			f = a.anyFile(eggs.InodeID(id))
+		}
 		if f.References > 0 {
 			out.Shared++
 		}
-		if a.sees(f.Volume) {
+		if linked && a.sees(f.Volume) {
 			out.Files, out.Dirs = append(out.Files, id), append(out.Dirs, cmp.Or(f.Anchor, f.FirstDir))
 		}
 	}

@@ -20,14 +20,18 @@ func (s *Shard) CountSafety(v *wire.CountSafety) *wire.SafetyPage {
 	return (&query{s: s, r: view}).safetyPage(v)
 }
 
-// Risks returns the union of the risks of the shard's linked files, as far as this replica has applied.
-func (s *Shard) Risks() (all safety.Risks) {
+// Risks returns the union of the risks of the shard's covered files, as far as this replica has applied.
+func (s *Shard) Risks() safety.Risks {
 	if !s.machine.hasBlocks.Load() {
 		return 0
 	}
 	view := s.group.Local()
 	defer view.Close()
-	riskTotals(view, func(risks safety.Risks, _, _ uint64) { all |= risks })
+	return allRisks(view)
+}
+
+func allRisks(r statestore.Reader) (all safety.Risks) {
+	riskTotals(r, func(risks safety.Risks, _, _ uint64) { all |= risks })
 	return all
 }
 
@@ -68,13 +72,13 @@ func (a *query) safetyPage(v *wire.CountSafety) *wire.SafetyPage {
 	ids, end := a.affected(v, limit)
 	for budget := limit; len(ids) > 0 && budget > 0; ids = ids[1:] {
 		id := eggs.InodeID(ids[0])
-		f, linked := load[FileRecord](a.r, key1(tableFile, id))
+		f := readCovered(a.r, id)
 		if v.GetAfter() == 0 && f.GetSpans() > uint64(limit) {
 			page.Next = ids[0] - 1
 			break
 		}
-		if linked {
-			a.countFile(page, id, f.Size, nodes, outage)
+		if f.exists() {
+			a.countFile(page, id, f.end, nodes, outage)
 		}
 		page.Next, budget = ids[0], budget-max(int(f.GetSpans()), 1)
 	}
@@ -107,7 +111,7 @@ func (a *query) affected(v *wire.CountSafety, limit int) (ids []uint64, end bool
 	return ids, end
 }
 
-// countFile adds a linked file to the classes that the totals don't have it in.
+// countFile adds the first size bytes of a file to the classes that the totals don't have it in.
 func (a *query) countFile(
 	page *wire.SafetyPage, id eggs.InodeID, size uint64, nodes map[uint64]eggs.NodeID, outage safety.Topology,
 ) {
@@ -121,8 +125,7 @@ func (a *query) countFile(
 		}
 		return node
 	}
-	prefix := key1(tableSpan, id)
-	a.r.Scan(prefix, after(prefix), false, func(_, val []byte) bool {
+	a.r.Scan(key1(tableSpan, id), key2(tableSpan, id, size), false, func(_, val []byte) bool {
 		rec := &SpanRecord{}
 		if rec.UnmarshalVT(val) != nil {
 			return true
@@ -139,7 +142,7 @@ func (a *query) countFile(
 	}
 }
 
-// listUnsafe lists the linked files of a class.
+// listUnsafe lists the covered files of a class.
 func (a *query) listUnsafe(v *wire.ListUnsafe) error {
 	if class := v.GetClass(); class < 0 || int(class) >= len(listedRisks) {
 		return fail(eggs.Invalid, 0, "", "unknown class of files")

@@ -72,7 +72,7 @@ func (a *query) needsAssessment(now safety.Topology) bool {
 	switch {
 	case st.blocks == 0:
 		return false
-	case unassessed(a.r) != nil,
+	case unassessed(a.r) != nil, a.s.awaitsCoverage(st),
 		a.s.machine.version.Load() < wire.LargeClusterVersion && a.s.version() >= wire.LargeClusterVersion:
 		return true
 	}

@@ -11,7 +11,10 @@ import (
 const maxNeighbors = 256
 
 // readable returns a linked file or, given its cookie, a transient one, and the size of its certified content.
-func (a *query) readable(id eggs.InodeID, cookie []byte) (f *FileRecord, size uint64, linked bool, err error) {
+// Maintenance needs no cookie for a covered file.
+func (a *query) readable(
+	id eggs.InodeID, cookie []byte, maintenance bool,
+) (f *FileRecord, size uint64, linked bool, err error) {
 	if f, ok := load[FileRecord](a.r, key1(tableFile, id)); ok && a.sees(f.Volume) {
 		return f, f.Size, true, nil
 	}
@@ -19,10 +22,10 @@ func (a *query) readable(id eggs.InodeID, cookie []byte) (f *FileRecord, size ui
 	switch {
 	case !ok || !a.sees(t.File.GetVolume()):
 		err = fail(eggs.NotExist, id, "", "")
-	case !a.s.key.CheckCookie(id, cookie):
-		err = fail(eggs.Permission, id, "", "the file is under construction")
-	default:
+	case maintenance && coverageOf(nil, t).exists(), a.s.key.CheckCookie(id, cookie):
 		return t.File, t.cleanSize(), false, nil
+	default:
+		err = fail(eggs.Permission, id, "", "the file is under construction")
 	}
 	a.maybeUnsent = true
 	return nil, 0, false, err
@@ -31,7 +34,7 @@ func (a *query) readable(id eggs.InodeID, cookie []byte) (f *FileRecord, size ui
 // getSpans answers with the spans in a range of a file, and with certificates that read their blocks.
 func (a *query) getSpans(v *wire.GetSpans) error {
 	id := eggs.InodeID(v.GetFile())
-	f, size, linked, err := a.readable(id, v.GetCookie())
+	f, size, linked, err := a.readable(id, v.GetCookie(), v.GetMaintenance() && !wire.Guarded(a.reader.ctx))
 	if err != nil {
 		return err
 	}

@@ -1280,16 +1280,21 @@ func (x *Xattr) GetValue() []byte {
 
 // TransientRecord is a file under construction or being destroyed.
 type TransientRecord struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	File          *FileRecord            `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"` // its size counts the last span, whatever its state
-	Deadline      int64                  `protobuf:"fixed64,2,opt,name=deadline,proto3" json:"deadline,omitempty"`
-	State         uint32                 `protobuf:"varint,3,opt,name=state,proto3" json:"state,omitempty"` // wire.SpanState of the last span
-	Dir           uint64                 `protobuf:"fixed64,4,opt,name=dir,proto3" json:"dir,omitempty"`    // its intended directory and name
-	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
-	MtimeGiven    bool                   `protobuf:"varint,6,opt,name=mtime_given,json=mtimeGiven,proto3" json:"mtime_given,omitempty"`        // otherwise mtime is the time of the last write
-	Life          int64                  `protobuf:"fixed64,7,opt,name=life,proto3" json:"life,omitempty"`                                     // how far each change extends the deadline; 0: ConstructionLife
-	Complete      bool                   `protobuf:"varint,8,opt,name=complete,proto3" json:"complete,omitempty"`                              // its writer has sent CompleteFile. Since protocol version 12
-	KeptDeadline  int64                  `protobuf:"fixed64,9,opt,name=kept_deadline,json=keptDeadline,proto3" json:"kept_deadline,omitempty"` // equal to deadline while wire.SetAttr.keep_as applies. Since protocol version 24
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	File         *FileRecord            `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"` // its size counts the last span, whatever its state
+	Deadline     int64                  `protobuf:"fixed64,2,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	State        uint32                 `protobuf:"varint,3,opt,name=state,proto3" json:"state,omitempty"` // wire.SpanState of the last span
+	Dir          uint64                 `protobuf:"fixed64,4,opt,name=dir,proto3" json:"dir,omitempty"`    // its intended directory and name
+	Name         string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
+	MtimeGiven   bool                   `protobuf:"varint,6,opt,name=mtime_given,json=mtimeGiven,proto3" json:"mtime_given,omitempty"`        // otherwise mtime is the time of the last write
+	Life         int64                  `protobuf:"fixed64,7,opt,name=life,proto3" json:"life,omitempty"`                                     // how far each change extends the deadline; 0: ConstructionLife
+	Complete     bool                   `protobuf:"varint,8,opt,name=complete,proto3" json:"complete,omitempty"`                              // its writer has sent CompleteFile. Since protocol version 12
+	KeptDeadline int64                  `protobuf:"fixed64,9,opt,name=kept_deadline,json=keptDeadline,proto3" json:"kept_deadline,omitempty"` // equal to deadline while wire.SetAttr.keep_as applies. Since protocol version 24
+	// Since protocol version 26.
+	Covered       bool   `protobuf:"varint,10,opt,name=covered,proto3" json:"covered,omitempty"`                          // by maintenance: see coverage.go
+	HasRisks      bool   `protobuf:"varint,11,opt,name=has_risks,json=hasRisks,proto3" json:"has_risks,omitempty"`        // it has a RiskRecord. Kept only until it expires
+	ArchivedAs    uint64 `protobuf:"fixed64,12,opt,name=archived_as,json=archivedAs,proto3" json:"archived_as,omitempty"` // of an abandoned checkpoint: see wire.MarkArchived
+	Adopter       uint64 `protobuf:"fixed64,13,opt,name=adopter,proto3" json:"adopter,omitempty"`                         // of a scratch file: the checkpoint that is to adopt its span
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1383,6 +1388,34 @@ func (x *TransientRecord) GetComplete() bool {
 func (x *TransientRecord) GetKeptDeadline() int64 {
 	if x != nil {
 		return x.KeptDeadline
+	}
+	return 0
+}
+
+func (x *TransientRecord) GetCovered() bool {
+	if x != nil {
+		return x.Covered
+	}
+	return false
+}
+
+func (x *TransientRecord) GetHasRisks() bool {
+	if x != nil {
+		return x.HasRisks
+	}
+	return false
+}
+
+func (x *TransientRecord) GetArchivedAs() uint64 {
+	if x != nil {
+		return x.ArchivedAs
+	}
+	return 0
+}
+
+func (x *TransientRecord) GetAdopter() uint64 {
+	if x != nil {
+		return x.Adopter
 	}
 	return 0
 }
@@ -1525,8 +1558,9 @@ func (x *SpanRecord) GetOrigin() uint64 {
 // RiskRecord counts the spans of a file that have each risk. Since protocol version 7.
 type RiskRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Spans         []uint64               `protobuf:"varint,1,rep,packed,name=spans,proto3" json:"spans,omitempty"` // by the bit of safety.Risks
-	Counted       uint64                 `protobuf:"varint,2,opt,name=counted,proto3" json:"counted,omitempty"`    // the size with which the file is in the shard's totals; 0: it is not linked
+	Spans         []uint64               `protobuf:"varint,1,rep,packed,name=spans,proto3" json:"spans,omitempty"`      // by the bit of safety.Risks
+	Counted       uint64                 `protobuf:"varint,2,opt,name=counted,proto3" json:"counted,omitempty"`         // the size with which the file is in the shard's totals; 0: maintenance does not cover it
+	Uncertified   uint32                 `protobuf:"varint,3,opt,name=uncertified,proto3" json:"uncertified,omitempty"` // the risks of a last span that does not count yet. Since protocol version 26
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1571,6 +1605,13 @@ func (x *RiskRecord) GetSpans() []uint64 {
 func (x *RiskRecord) GetCounted() uint64 {
 	if x != nil {
 		return x.Counted
+	}
+	return 0
+}
+
+func (x *RiskRecord) GetUncertified() uint32 {
+	if x != nil {
+		return x.Uncertified
 	}
 	return 0
 }
@@ -2317,7 +2358,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\"1\n" +
 	"\x05Xattr\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\x8f\x02\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\x81\x03\n" +
 	"\x0fTransientRecord\x12.\n" +
 	"\x04file\x18\x01 \x01(\v2\x1a.eggs.raftshard.FileRecordR\x04file\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\x12\x14\n" +
@@ -2328,7 +2369,13 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"mtimeGiven\x12\x12\n" +
 	"\x04life\x18\a \x01(\x10R\x04life\x12\x1a\n" +
 	"\bcomplete\x18\b \x01(\bR\bcomplete\x12#\n" +
-	"\rkept_deadline\x18\t \x01(\x10R\fkeptDeadline\"\xaa\x02\n" +
+	"\rkept_deadline\x18\t \x01(\x10R\fkeptDeadline\x12\x18\n" +
+	"\acovered\x18\n" +
+	" \x01(\bR\acovered\x12\x1b\n" +
+	"\thas_risks\x18\v \x01(\bR\bhasRisks\x12\x1f\n" +
+	"\varchived_as\x18\f \x01(\x06R\n" +
+	"archivedAs\x12\x18\n" +
+	"\aadopter\x18\r \x01(\x06R\aadopter\"\xaa\x02\n" +
 	"\n" +
 	"SpanRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x10\n" +
@@ -2345,11 +2392,12 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x05risks\x18\n" +
 	" \x01(\rR\x05risks\x12\x14\n" +
 	"\x05shape\x18\v \x01(\rR\x05shape\x12\x16\n" +
-	"\x06origin\x18\f \x01(\x06R\x06origin\"<\n" +
+	"\x06origin\x18\f \x01(\x06R\x06origin\"^\n" +
 	"\n" +
 	"RiskRecord\x12\x14\n" +
 	"\x05spans\x18\x01 \x03(\x04R\x05spans\x12\x18\n" +
-	"\acounted\x18\x02 \x01(\x04R\acounted\"\xe1\x02\n" +
+	"\acounted\x18\x02 \x01(\x04R\acounted\x12 \n" +
+	"\vuncertified\x18\x03 \x01(\rR\vuncertified\"\xe1\x02\n" +
 	"\n" +
 	"EdgeRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +

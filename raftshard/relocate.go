@@ -74,8 +74,7 @@ func (a *apply) recordSearch(v *wire.RecordSearch) (*wire.Result, error) {
 	return nil, nil
 }
 
-// retireHolders ends the construction of the backup's files whose spans other files share. Their writers are gone, and
-// only the spans of linked files can be relocated.
+// retireHolders ends the construction of the backup's files whose spans other files share. Their writers are gone.
 func (a *apply) retireHolders(lastFile uint64) {
 	var files []eggs.InodeID
 	a.tx.Scan([]byte{tableTransient}, []byte{tableTransient + 1}, false, func(k, v []byte) bool {
@@ -122,7 +121,7 @@ func (a *apply) abandon(id eggs.InodeID, t *TransientRecord, s *span) bool {
 
 // relocateSpan trusts the caller that the blocks have the span's bytes, and are in no other span.
 func (a *apply) relocateSpan(v *wire.RelocateSpan) (*wire.Result, error) {
-	file, offset, s, err := a.linkedSpan(v.File, v.Offset)
+	file, offset, s, err := a.coveredSpan(v.File, v.Offset)
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ import (
 // has the blocks that the caller read. Without a scratch file the span keeps its blocks. In both cases it satisfies its
 // policy from now on: shards don't interpret policies, so they trust the caller.
 func (a *apply) rewriteSpan(v *wire.RewriteSpan) (*wire.Result, error) {
-	file, offset, s, err := a.linkedSpan(v.File, v.Offset)
+	file, offset, s, err := a.coveredSpan(v.File, v.Offset)
 	if err != nil {
 		return nil, err
 	}
@@ -107,13 +107,13 @@ func (a *apply) checkRewrite(v *wire.RewriteSpan, id eggs.InodeID, before, after
 		"'cp --reflink=never'")
 }
 
-// referencesOf counts the extents of a linked file that refer to a holder.
+// referencesOf counts the extents of a covered file that refer to a holder.
 func (a *apply) referencesOf(id, holder eggs.InodeID) (n uint64) {
 	if id == holder {
 		return 0
 	}
-	f := a.files.get(a.tx, id)
-	for _, x := range extentsIn(a.tx, id, f, 0, f.Size) {
+	f := a.covered(id)
+	for _, x := range extentsIn(a.tx, id, f.FileRecord, 0, f.end) {
 		if x.holder == holder {
 			n++
 		}

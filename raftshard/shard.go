@@ -118,6 +118,7 @@ type Shard struct {
 	writes   gate.Gate // closed while an epoch starts
 	bad      badBlocks
 	places   atomic.Pointer[checkedPlaces]
+	vacated  atomic.Pointer[[]eggs.DiskID] // disks that are gone, and on which the shard has no block
 
 	holders   Holders
 	leases    atomic.Pointer[leaseTable] // of the last leadership

@@ -161,6 +161,7 @@ func (a *apply) initiateSpan(v *wire.InitiateSpan) (*wire.Result, error) {
 		s.SpanRecord.Origin = label.Origin
 	}
 	a.wants(s, v)
+	a.keepForAdopter(id, t, eggs.InodeID(v.After))
 	a.appendSpan(id, t, s)
 	t.State = uint32(wire.SpanState_DIRTY)
 	a.tx.Set(key1(tableUncertified, s.lowest()), key2(tableSpan, id, t.File.Last)[1:])

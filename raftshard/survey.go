@@ -232,6 +232,12 @@ func (s *surveyor) names(find []uint64) {
 			s.add(1)
 		}
 	}
+	for _, id := range find {
+		if t, _ := load[TransientRecord](s.r, key1(tableTransient, id)); t.GetCovered() && t.Name != "" {
+			s.out.Names = append(s.out.Names, &wire.SurveyName{Target: id, Dir: t.Dir, Name: t.Name, Unpublished: true})
+			s.add(1)
+		}
+	}
 	s.scan(tableExtent, func(k, v []byte) {
 		if x, ok := decodeExtent(k, v); ok && wanted[uint64(x.holder)] {
 			s.out.Holders, s.out.Sharers = append(s.out.Holders, uint64(x.holder)), append(s.out.Sharers, u64(k[1:]))

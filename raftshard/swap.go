@@ -7,7 +7,7 @@ import (
 	"eggsfs/wire"
 )
 
-// swapSpan replaces blocks of a linked file's span with those of a scratch span that have the same bytes, if the span
+// swapSpan replaces blocks of a covered file's span with those of a scratch span that have the same bytes, if the span
 // still has the blocks that are to be replaced. The scratch span gets the old blocks and is CONDEMNED at once, so
 // that it can't be swapped back.
 func (a *apply) swapSpan(v *wire.SwapSpan) (*wire.Result, error) {
@@ -15,7 +15,7 @@ func (a *apply) swapSpan(v *wire.SwapSpan) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, offset, s, err := a.linkedSpan(v.File, v.Offset)
+	file, offset, s, err := a.coveredSpan(v.File, v.Offset)
 	if err != nil {
 		return nil, err
 	}
@@ -43,15 +43,16 @@ func (a *apply) swapSpan(v *wire.SwapSpan) (*wire.Result, error) {
 	return nil, nil
 }
 
-// linkedSpan returns the span of blocks at an offset of a linked file, the file that holds it, and its offset there.
-func (a *apply) linkedSpan(id, offset uint64) (eggs.InodeID, uint64, *span, error) {
+// coveredSpan returns the span of blocks at an offset of a covered file, the file that holds it, and its offset there.
+func (a *apply) coveredSpan(id, offset uint64) (eggs.InodeID, uint64, *span, error) {
 	file := eggs.InodeID(id)
-	f := a.files.get(a.tx, file)
-	if f == nil {
+	f := a.covered(file)
+	uncertified := f.end <= offset && offset < f.GetSize()
+	if !f.exists() || uncertified {
 		return 0, 0, nil, fail(eggs.Conflict, file, "", "not a linked file")
 	}
 	if f.Extents > 0 && offset < f.Size {
-		x := extentsIn(a.tx, file, f, offset, offset+1)[0]
+		x := extentsIn(a.tx, file, f.FileRecord, offset, offset+1)[0]
 		file, offset = x.holder, x.offset
 	}
 	s, ok := spanRecord(a.tx, file, offset)

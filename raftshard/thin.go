@@ -19,7 +19,7 @@ func (a *apply) follows(old *EdgeRecord, v *wire.LinkFile) bool {
 }
 
 // markThin marks the snapshot edge of the version that a link has just followed. Of such versions the collector keeps
-// one a minute, or one a day if they are interim. Only a truncation keeps its actor.
+// one a minute, or one an hour if they are interim. Only a truncation keeps its actor.
 func (a *apply) markThin(p *dirEntry, old, next *EdgeRecord, v *wire.LinkFile) {
 	if !a.follows(old, v) {
 		return

@@ -97,6 +97,7 @@ var sessionHandlers = map[string]handler{
 	"ScanLinks":          handle((*wire.Verb).GetScanLinks, (*apply).scanLinks),
 	"RemoveSnapshotEdge": handle((*wire.Verb).GetRemoveSnapshotEdge, (*apply).removeSnapshotEdge),
 	"CondemnSpan":        handle((*wire.Verb).GetCondemnSpan, (*apply).condemnSpan),
+	"MarkArchived":       handle((*wire.Verb).GetMarkArchived, (*apply).markArchived),
 	"SettleErases":       handle((*wire.Verb).GetSettleErases, (*apply).settleErases),
 	"RemoveSpan":         handle((*wire.Verb).GetRemoveSpan, (*apply).removeSpan),
 	"RemoveFile":         handle((*wire.Verb).GetRemoveFile, (*apply).removeFile),

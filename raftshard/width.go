@@ -43,7 +43,7 @@ func (a *apply) widenSpan(v *wire.WidenSpan) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, offset, s, err := a.linkedSpan(v.File, v.Offset)
+	file, offset, s, err := a.coveredSpan(v.File, v.Offset)
 	if err != nil {
 		return nil, err
 	}

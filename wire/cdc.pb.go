@@ -102,6 +102,7 @@ type CdcRequest struct {
 	//	*CdcRequest_HoldSnapshot
 	//	*CdcRequest_ScheduleSnapshots
 	//	*CdcRequest_PutMirror
+	//	*CdcRequest_PutBackup
 	Op isCdcRequest_Op `protobuf_oneof:"op"`
 	// If if_version is not 0, a change to the facts fails with Conflict unless they still have this version, on which the
 	// caller based its decision.
@@ -385,6 +386,15 @@ func (x *CdcRequest) GetPutMirror() *PutMirror {
 	return nil
 }
 
+func (x *CdcRequest) GetPutBackup() *PutBackup {
+	if x != nil {
+		if x, ok := x.Op.(*CdcRequest_PutBackup); ok {
+			return x.PutBackup
+		}
+	}
+	return nil
+}
+
 func (x *CdcRequest) GetIfVersion() uint64 {
 	if x != nil {
 		return x.IfVersion
@@ -539,6 +549,10 @@ type CdcRequest_PutMirror struct {
 	PutMirror *PutMirror `protobuf:"bytes,34,opt,name=put_mirror,json=putMirror,proto3,oneof"` // since version 17
 }
 
+type CdcRequest_PutBackup struct {
+	PutBackup *PutBackup `protobuf:"bytes,37,opt,name=put_backup,json=putBackup,proto3,oneof"` // since version 26
+}
+
 func (*CdcRequest_OpenSession) isCdcRequest_Op() {}
 
 func (*CdcRequest_Mkdir) isCdcRequest_Op() {}
@@ -584,6 +598,8 @@ func (*CdcRequest_HoldSnapshot) isCdcRequest_Op() {}
 func (*CdcRequest_ScheduleSnapshots) isCdcRequest_Op() {}
 
 func (*CdcRequest_PutMirror) isCdcRequest_Op() {}
+
+func (*CdcRequest_PutBackup) isCdcRequest_Op() {}
 
 type CdcReply struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -1992,6 +2008,211 @@ func (x *Lineage) GetDrill() bool {
 	return false
 }
 
+// PutBackup records a backup, so that thinning spares the versions that are current in it. A backup sends it with its
+// times before it copies anything, and with finished once its file is durable.
+type PutBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          uint64                 `protobuf:"fixed64,1,opt,name=node,proto3" json:"node,omitempty"` // that makes it; 0: an operator
+	Times         []*BackupTime          `protobuf:"bytes,2,rep,name=times,proto3" json:"times,omitempty"` // by shard
+	Finished      bool                   `protobuf:"varint,3,opt,name=finished,proto3" json:"finished,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutBackup) Reset() {
+	*x = PutBackup{}
+	mi := &file_wire_cdc_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutBackup) ProtoMessage() {}
+
+func (x *PutBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cdc_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutBackup.ProtoReflect.Descriptor instead.
+func (*PutBackup) Descriptor() ([]byte, []int) {
+	return file_wire_cdc_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *PutBackup) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *PutBackup) GetTimes() []*BackupTime {
+	if x != nil {
+		return x.Times
+	}
+	return nil
+}
+
+func (x *PutBackup) GetFinished() bool {
+	if x != nil {
+		return x.Finished
+	}
+	return false
+}
+
+// BackupTime is when a backup has read a shard, in that group's time. Its replicas may have pinned different entries.
+type BackupTime struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         int64                  `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          int64                  `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupTime) Reset() {
+	*x = BackupTime{}
+	mi := &file_wire_cdc_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupTime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupTime) ProtoMessage() {}
+
+func (x *BackupTime) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cdc_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupTime.ProtoReflect.Descriptor instead.
+func (*BackupTime) Descriptor() ([]byte, []int) {
+	return file_wire_cdc_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *BackupTime) GetFirst() int64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *BackupTime) GetLast() int64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+// Backups is the coordinator's record of the newest backups, oldest first.
+type Backups struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Backups       []*PutBackup           `protobuf:"bytes,1,rep,name=backups,proto3" json:"backups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Backups) Reset() {
+	*x = Backups{}
+	mi := &file_wire_cdc_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Backups) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Backups) ProtoMessage() {}
+
+func (x *Backups) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cdc_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Backups.ProtoReflect.Descriptor instead.
+func (*Backups) Descriptor() ([]byte, []int) {
+	return file_wire_cdc_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Backups) GetBackups() []*PutBackup {
+	if x != nil {
+		return x.Backups
+	}
+	return nil
+}
+
+// ListBackups returns the times of those backups in one shard.
+type ListBackups struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListBackups) Reset() {
+	*x = ListBackups{}
+	mi := &file_wire_cdc_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListBackups) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListBackups) ProtoMessage() {}
+
+func (x *ListBackups) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cdc_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListBackups.ProtoReflect.Descriptor instead.
+func (*ListBackups) Descriptor() ([]byte, []int) {
+	return file_wire_cdc_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ListBackups) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
 // PutKey registers a restricted key, or revokes one permanently. Nodes reject unregistered keys. It fails with Exist if
 // another unrevoked key has the name. Since version 7 it updates the signer of a registered key.
 type PutKey struct {
@@ -2004,7 +2225,7 @@ type PutKey struct {
 
 func (x *PutKey) Reset() {
 	*x = PutKey{}
-	mi := &file_wire_cdc_proto_msgTypes[17]
+	mi := &file_wire_cdc_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2016,7 +2237,7 @@ func (x *PutKey) String() string {
 func (*PutKey) ProtoMessage() {}
 
 func (x *PutKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[17]
+	mi := &file_wire_cdc_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +2250,7 @@ func (x *PutKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutKey.ProtoReflect.Descriptor instead.
 func (*PutKey) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{17}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PutKey) GetKey() *KeyFact {
@@ -2061,7 +2282,7 @@ type KeyFact struct {
 
 func (x *KeyFact) Reset() {
 	*x = KeyFact{}
-	mi := &file_wire_cdc_proto_msgTypes[18]
+	mi := &file_wire_cdc_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2294,7 @@ func (x *KeyFact) String() string {
 func (*KeyFact) ProtoMessage() {}
 
 func (x *KeyFact) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[18]
+	mi := &file_wire_cdc_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2307,7 @@ func (x *KeyFact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyFact.ProtoReflect.Descriptor instead.
 func (*KeyFact) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{18}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *KeyFact) GetId() uint64 {
@@ -2150,6 +2371,7 @@ type CdcQuery struct {
 	//	*CdcQuery_ListVolumes
 	//	*CdcQuery_ListNamedSnapshots
 	//	*CdcQuery_ListMirrors
+	//	*CdcQuery_ListBackups
 	Query         isCdcQuery_Query `protobuf_oneof:"query"`
 	Confinement   *Confinement     `protobuf:"bytes,8,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 16
 	unknownFields protoimpl.UnknownFields
@@ -2158,7 +2380,7 @@ type CdcQuery struct {
 
 func (x *CdcQuery) Reset() {
 	*x = CdcQuery{}
-	mi := &file_wire_cdc_proto_msgTypes[19]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2170,7 +2392,7 @@ func (x *CdcQuery) String() string {
 func (*CdcQuery) ProtoMessage() {}
 
 func (x *CdcQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[19]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2183,7 +2405,7 @@ func (x *CdcQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcQuery.ProtoReflect.Descriptor instead.
 func (*CdcQuery) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{19}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CdcQuery) GetQuery() isCdcQuery_Query {
@@ -2265,6 +2487,15 @@ func (x *CdcQuery) GetListMirrors() *ListMirrors {
 	return nil
 }
 
+func (x *CdcQuery) GetListBackups() *ListBackups {
+	if x != nil {
+		if x, ok := x.Query.(*CdcQuery_ListBackups); ok {
+			return x.ListBackups
+		}
+	}
+	return nil
+}
+
 func (x *CdcQuery) GetConfinement() *Confinement {
 	if x != nil {
 		return x.Confinement
@@ -2308,6 +2539,10 @@ type CdcQuery_ListMirrors struct {
 	ListMirrors *ListMirrors `protobuf:"bytes,9,opt,name=list_mirrors,json=listMirrors,proto3,oneof"` // since version 17
 }
 
+type CdcQuery_ListBackups struct {
+	ListBackups *ListBackups `protobuf:"bytes,10,opt,name=list_backups,json=listBackups,proto3,oneof"` // since version 26
+}
+
 func (*CdcQuery_GetFacts) isCdcQuery_Query() {}
 
 func (*CdcQuery_GetParent) isCdcQuery_Query() {}
@@ -2324,6 +2559,8 @@ func (*CdcQuery_ListNamedSnapshots) isCdcQuery_Query() {}
 
 func (*CdcQuery_ListMirrors) isCdcQuery_Query() {}
 
+func (*CdcQuery_ListBackups) isCdcQuery_Query() {}
+
 // ListVolumes lists the ids of the volumes' roots, in increasing order. One may be in the course of creation or removal.
 type ListVolumes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2333,7 +2570,7 @@ type ListVolumes struct {
 
 func (x *ListVolumes) Reset() {
 	*x = ListVolumes{}
-	mi := &file_wire_cdc_proto_msgTypes[20]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2345,7 +2582,7 @@ func (x *ListVolumes) String() string {
 func (*ListVolumes) ProtoMessage() {}
 
 func (x *ListVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[20]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2358,7 +2595,7 @@ func (x *ListVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumes.ProtoReflect.Descriptor instead.
 func (*ListVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{20}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
 }
 
 type CdcAnswer struct {
@@ -2373,13 +2610,14 @@ type CdcAnswer struct {
 	Volumes       []uint64               `protobuf:"fixed64,8,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`                // of list_volumes
 	Catalog       *SnapshotCatalog       `protobuf:"bytes,9,opt,name=catalog,proto3" json:"catalog,omitempty"`                         // of list_named_snapshots
 	Mirrors       []*Mirror              `protobuf:"bytes,10,rep,name=mirrors,proto3" json:"mirrors,omitempty"`                        // of list_mirrors
+	Backups       []*BackupTime          `protobuf:"bytes,11,rep,name=backups,proto3" json:"backups,omitempty"`                        // of list_backups
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CdcAnswer) Reset() {
 	*x = CdcAnswer{}
-	mi := &file_wire_cdc_proto_msgTypes[21]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2391,7 +2629,7 @@ func (x *CdcAnswer) String() string {
 func (*CdcAnswer) ProtoMessage() {}
 
 func (x *CdcAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[21]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2404,7 +2642,7 @@ func (x *CdcAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcAnswer.ProtoReflect.Descriptor instead.
 func (*CdcAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CdcAnswer) GetError() *Error {
@@ -2477,6 +2715,13 @@ func (x *CdcAnswer) GetMirrors() []*Mirror {
 	return nil
 }
 
+func (x *CdcAnswer) GetBackups() []*BackupTime {
+	if x != nil {
+		return x.Backups
+	}
+	return nil
+}
+
 // ListKeys lists the restricted keys. They are not part of Facts, which everyone may read.
 type ListKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2487,7 +2732,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2499,7 +2744,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2512,7 +2757,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListKeys) GetIds() []uint64 {
@@ -2533,7 +2778,7 @@ type GetFacts struct {
 
 func (x *GetFacts) Reset() {
 	*x = GetFacts{}
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2545,7 +2790,7 @@ func (x *GetFacts) String() string {
 func (*GetFacts) ProtoMessage() {}
 
 func (x *GetFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2558,7 +2803,7 @@ func (x *GetFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFacts.ProtoReflect.Descriptor instead.
 func (*GetFacts) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetFacts) GetDeltas() bool {
@@ -2590,7 +2835,7 @@ type FactsDelta struct {
 
 func (x *FactsDelta) Reset() {
 	*x = FactsDelta{}
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2602,7 +2847,7 @@ func (x *FactsDelta) String() string {
 func (*FactsDelta) ProtoMessage() {}
 
 func (x *FactsDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2615,7 +2860,7 @@ func (x *FactsDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactsDelta.ProtoReflect.Descriptor instead.
 func (*FactsDelta) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FactsDelta) GetDigest() []byte {
@@ -2673,7 +2918,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2685,7 +2930,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2698,7 +2943,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Facts) GetCluster() uint64 {
@@ -2794,7 +3039,7 @@ type GetParent struct {
 
 func (x *GetParent) Reset() {
 	*x = GetParent{}
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2806,7 +3051,7 @@ func (x *GetParent) String() string {
 func (*GetParent) ProtoMessage() {}
 
 func (x *GetParent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2819,7 +3064,7 @@ func (x *GetParent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetParent.ProtoReflect.Descriptor instead.
 func (*GetParent) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetParent) GetDir() uint64 {
@@ -2837,7 +3082,7 @@ type CdcStat struct {
 
 func (x *CdcStat) Reset() {
 	*x = CdcStat{}
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2849,7 +3094,7 @@ func (x *CdcStat) String() string {
 func (*CdcStat) ProtoMessage() {}
 
 func (x *CdcStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2862,7 +3107,7 @@ func (x *CdcStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStat.ProtoReflect.Descriptor instead.
 func (*CdcStat) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{31}
 }
 
 type CdcStatAnswer struct {
@@ -2879,7 +3124,7 @@ type CdcStatAnswer struct {
 
 func (x *CdcStatAnswer) Reset() {
 	*x = CdcStatAnswer{}
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2891,7 +3136,7 @@ func (x *CdcStatAnswer) String() string {
 func (*CdcStatAnswer) ProtoMessage() {}
 
 func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2904,7 +3149,7 @@ func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStatAnswer.ProtoReflect.Descriptor instead.
 func (*CdcStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CdcStatAnswer) GetRunning() uint64 {
@@ -2972,7 +3217,7 @@ type CdcEntry struct {
 
 func (x *CdcEntry) Reset() {
 	*x = CdcEntry{}
-	mi := &file_wire_cdc_proto_msgTypes[29]
+	mi := &file_wire_cdc_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2984,7 +3229,7 @@ func (x *CdcEntry) String() string {
 func (*CdcEntry) ProtoMessage() {}
 
 func (x *CdcEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[29]
+	mi := &file_wire_cdc_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2997,7 +3242,7 @@ func (x *CdcEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcEntry.ProtoReflect.Descriptor instead.
 func (*CdcEntry) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{29}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CdcEntry) GetClock() int64 {
@@ -3094,7 +3339,7 @@ type CdcDone struct {
 
 func (x *CdcDone) Reset() {
 	*x = CdcDone{}
-	mi := &file_wire_cdc_proto_msgTypes[30]
+	mi := &file_wire_cdc_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3106,7 +3351,7 @@ func (x *CdcDone) String() string {
 func (*CdcDone) ProtoMessage() {}
 
 func (x *CdcDone) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[30]
+	mi := &file_wire_cdc_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3119,7 +3364,7 @@ func (x *CdcDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcDone.ProtoReflect.Descriptor instead.
 func (*CdcDone) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{30}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CdcDone) GetTransaction() uint64 {
@@ -3152,7 +3397,7 @@ type CdcTransaction struct {
 
 func (x *CdcTransaction) Reset() {
 	*x = CdcTransaction{}
-	mi := &file_wire_cdc_proto_msgTypes[31]
+	mi := &file_wire_cdc_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3164,7 +3409,7 @@ func (x *CdcTransaction) String() string {
 func (*CdcTransaction) ProtoMessage() {}
 
 func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[31]
+	mi := &file_wire_cdc_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3177,7 +3422,7 @@ func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcTransaction.ProtoReflect.Descriptor instead.
 func (*CdcTransaction) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{31}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CdcTransaction) GetRequest() *CdcRequest {
@@ -3247,7 +3492,7 @@ type CdcState struct {
 
 func (x *CdcState) Reset() {
 	*x = CdcState{}
-	mi := &file_wire_cdc_proto_msgTypes[32]
+	mi := &file_wire_cdc_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3259,7 +3504,7 @@ func (x *CdcState) String() string {
 func (*CdcState) ProtoMessage() {}
 
 func (x *CdcState) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[32]
+	mi := &file_wire_cdc_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3272,7 +3517,7 @@ func (x *CdcState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcState.ProtoReflect.Descriptor instead.
 func (*CdcState) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{32}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CdcState) GetVersion() uint32 {
@@ -3358,7 +3603,7 @@ type SnapshotState struct {
 
 func (x *SnapshotState) Reset() {
 	*x = SnapshotState{}
-	mi := &file_wire_cdc_proto_msgTypes[33]
+	mi := &file_wire_cdc_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3370,7 +3615,7 @@ func (x *SnapshotState) String() string {
 func (*SnapshotState) ProtoMessage() {}
 
 func (x *SnapshotState) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[33]
+	mi := &file_wire_cdc_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3383,7 +3628,7 @@ func (x *SnapshotState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotState.ProtoReflect.Descriptor instead.
 func (*SnapshotState) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{33}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SnapshotState) GetEpoch() uint64 {
@@ -3425,7 +3670,7 @@ var File_wire_cdc_proto protoreflect.FileDescriptor
 
 const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
-	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x11wire/mirror.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\x1a\x13wire/snapshot.proto\"\xd9\r\n" +
+	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x11wire/mirror.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\x1a\x13wire/snapshot.proto\"\x90\x0e\n" +
 	"\n" +
 	"CdcRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
@@ -3459,7 +3704,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\rhold_snapshot\x18  \x01(\v2\x17.eggs.wire.HoldSnapshotH\x00R\fholdSnapshot\x12L\n" +
 	"\x12schedule_snapshots\x18! \x01(\v2\x1b.eggs.wire.SnapshotScheduleH\x00R\x11scheduleSnapshots\x125\n" +
 	"\n" +
-	"put_mirror\x18\" \x01(\v2\x14.eggs.wire.PutMirrorH\x00R\tputMirror\x12\x1d\n" +
+	"put_mirror\x18\" \x01(\v2\x14.eggs.wire.PutMirrorH\x00R\tputMirror\x125\n" +
+	"\n" +
+	"put_backup\x18% \x01(\v2\x14.eggs.wire.PutBackupH\x00R\tputBackup\x12\x1d\n" +
 	"\n" +
 	"if_version\x18\n" +
 	" \x01(\x04R\tifVersion\x12\x16\n" +
@@ -3610,7 +3857,19 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\tancestors\x18\x01 \x03(\x06R\tancestors\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x14\n" +
 	"\x05disks\x18\x03 \x03(\x06R\x05disks\x12\x14\n" +
-	"\x05drill\x18\x04 \x01(\bR\x05drill\"F\n" +
+	"\x05drill\x18\x04 \x01(\bR\x05drill\"h\n" +
+	"\tPutBackup\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\x06R\x04node\x12+\n" +
+	"\x05times\x18\x02 \x03(\v2\x15.eggs.wire.BackupTimeR\x05times\x12\x1a\n" +
+	"\bfinished\x18\x03 \x01(\bR\bfinished\"6\n" +
+	"\n" +
+	"BackupTime\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x03R\x04last\"9\n" +
+	"\aBackups\x12.\n" +
+	"\abackups\x18\x01 \x03(\v2\x14.eggs.wire.PutBackupR\abackups\"#\n" +
+	"\vListBackups\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\"F\n" +
 	"\x06PutKey\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.eggs.wire.KeyFactR\x03key\x12\x16\n" +
 	"\x06revoke\x18\x02 \x01(\bR\x06revoke\"\x9f\x01\n" +
@@ -3621,7 +3880,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x04made\x18\x04 \x01(\x03R\x04made\x12\x18\n" +
 	"\arevoked\x18\x05 \x01(\x03R\arevoked\x12\x16\n" +
 	"\x06signer\x18\x06 \x01(\tR\x06signer\x12\x16\n" +
-	"\x06volume\x18\a \x01(\x06R\x06volume\"\x99\x04\n" +
+	"\x06volume\x18\a \x01(\x06R\x06volume\"\xd6\x04\n" +
 	"\bCdcQuery\x122\n" +
 	"\tget_facts\x18\x01 \x01(\v2\x13.eggs.wire.GetFactsH\x00R\bgetFacts\x125\n" +
 	"\n" +
@@ -3631,10 +3890,12 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\tlist_keys\x18\x05 \x01(\v2\x13.eggs.wire.ListKeysH\x00R\blistKeys\x12;\n" +
 	"\flist_volumes\x18\x06 \x01(\v2\x16.eggs.wire.ListVolumesH\x00R\vlistVolumes\x12Q\n" +
 	"\x14list_named_snapshots\x18\a \x01(\v2\x1d.eggs.wire.ListNamedSnapshotsH\x00R\x12listNamedSnapshots\x12;\n" +
-	"\flist_mirrors\x18\t \x01(\v2\x16.eggs.wire.ListMirrorsH\x00R\vlistMirrors\x128\n" +
+	"\flist_mirrors\x18\t \x01(\v2\x16.eggs.wire.ListMirrorsH\x00R\vlistMirrors\x12;\n" +
+	"\flist_backups\x18\n" +
+	" \x01(\v2\x16.eggs.wire.ListBackupsH\x00R\vlistBackups\x128\n" +
 	"\vconfinement\x18\b \x01(\v2\x16.eggs.wire.ConfinementR\vconfinementB\a\n" +
 	"\x05query\"\r\n" +
-	"\vListVolumes\"\xa7\x03\n" +
+	"\vListVolumes\"\xd8\x03\n" +
 	"\tCdcAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12&\n" +
 	"\x05facts\x18\x02 \x01(\v2\x10.eggs.wire.FactsR\x05facts\x12\x16\n" +
@@ -3647,7 +3908,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\avolumes\x18\b \x03(\x06R\avolumes\x124\n" +
 	"\acatalog\x18\t \x01(\v2\x1a.eggs.wire.SnapshotCatalogR\acatalog\x12+\n" +
 	"\amirrors\x18\n" +
-	" \x03(\v2\x11.eggs.wire.MirrorR\amirrors\"\x1c\n" +
+	" \x03(\v2\x11.eggs.wire.MirrorR\amirrors\x12/\n" +
+	"\abackups\x18\v \x03(\v2\x15.eggs.wire.BackupTimeR\abackups\"\x1c\n" +
 	"\bListKeys\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\"6\n" +
 	"\bGetFacts\x12\x16\n" +
@@ -3747,7 +4009,7 @@ func file_wire_cdc_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cdc_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_wire_cdc_proto_goTypes = []any{
 	(PutCluster_Rebalance)(0),  // 0: eggs.wire.PutCluster.Rebalance
 	(*CdcRequest)(nil),         // 1: eggs.wire.CdcRequest
@@ -3767,129 +4029,138 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*PutCluster)(nil),         // 15: eggs.wire.PutCluster
 	(*SnapshotRemoval)(nil),    // 16: eggs.wire.SnapshotRemoval
 	(*Lineage)(nil),            // 17: eggs.wire.Lineage
-	(*PutKey)(nil),             // 18: eggs.wire.PutKey
-	(*KeyFact)(nil),            // 19: eggs.wire.KeyFact
-	(*CdcQuery)(nil),           // 20: eggs.wire.CdcQuery
-	(*ListVolumes)(nil),        // 21: eggs.wire.ListVolumes
-	(*CdcAnswer)(nil),          // 22: eggs.wire.CdcAnswer
-	(*ListKeys)(nil),           // 23: eggs.wire.ListKeys
-	(*GetFacts)(nil),           // 24: eggs.wire.GetFacts
-	(*FactsDelta)(nil),         // 25: eggs.wire.FactsDelta
-	(*Facts)(nil),              // 26: eggs.wire.Facts
-	(*GetParent)(nil),          // 27: eggs.wire.GetParent
-	(*CdcStat)(nil),            // 28: eggs.wire.CdcStat
-	(*CdcStatAnswer)(nil),      // 29: eggs.wire.CdcStatAnswer
-	(*CdcEntry)(nil),           // 30: eggs.wire.CdcEntry
-	(*CdcDone)(nil),            // 31: eggs.wire.CdcDone
-	(*CdcTransaction)(nil),     // 32: eggs.wire.CdcTransaction
-	(*CdcState)(nil),           // 33: eggs.wire.CdcState
-	(*SnapshotState)(nil),      // 34: eggs.wire.SnapshotState
-	(*OpenSession)(nil),        // 35: eggs.wire.OpenSession
-	(*DeleteVersion)(nil),      // 36: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 37: eggs.wire.SetObjectLock
-	(*LinkFile)(nil),           // 38: eggs.wire.LinkFile
-	(*AnchorFile)(nil),         // 39: eggs.wire.AnchorFile
-	(*AddLink)(nil),            // 40: eggs.wire.AddLink
-	(*MakeSnapshot)(nil),       // 41: eggs.wire.MakeSnapshot
-	(*RemoveSnapshot)(nil),     // 42: eggs.wire.RemoveSnapshot
-	(*HoldSnapshot)(nil),       // 43: eggs.wire.HoldSnapshot
-	(*SnapshotSchedule)(nil),   // 44: eggs.wire.SnapshotSchedule
-	(*PutMirror)(nil),          // 45: eggs.wire.PutMirror
-	(*RegistrationId)(nil),     // 46: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 47: eggs.wire.Confinement
-	(*Actor)(nil),              // 48: eggs.wire.Actor
-	(*Error)(nil),              // 49: eggs.wire.Error
-	(*Stub)(nil),               // 50: eggs.wire.Stub
-	(*EndedLink)(nil),          // 51: eggs.wire.EndedLink
-	(*NamedSnapshot)(nil),      // 52: eggs.wire.NamedSnapshot
-	(*Mirror)(nil),             // 53: eggs.wire.Mirror
-	(*Link)(nil),               // 54: eggs.wire.Link
-	(*Delegate)(nil),           // 55: eggs.wire.Delegate
-	(*Policies)(nil),           // 56: eggs.wire.Policies
-	(*NamedValue)(nil),         // 57: eggs.wire.NamedValue
-	(*ObjectLock)(nil),         // 58: eggs.wire.ObjectLock
-	(*Clearance)(nil),          // 59: eggs.wire.Clearance
-	(*CheckShard)(nil),         // 60: eggs.wire.CheckShard
-	(*ListNamedSnapshots)(nil), // 61: eggs.wire.ListNamedSnapshots
-	(*ListMirrors)(nil),        // 62: eggs.wire.ListMirrors
-	(*Faults)(nil),             // 63: eggs.wire.Faults
-	(*SnapshotCatalog)(nil),    // 64: eggs.wire.SnapshotCatalog
+	(*PutBackup)(nil),          // 18: eggs.wire.PutBackup
+	(*BackupTime)(nil),         // 19: eggs.wire.BackupTime
+	(*Backups)(nil),            // 20: eggs.wire.Backups
+	(*ListBackups)(nil),        // 21: eggs.wire.ListBackups
+	(*PutKey)(nil),             // 22: eggs.wire.PutKey
+	(*KeyFact)(nil),            // 23: eggs.wire.KeyFact
+	(*CdcQuery)(nil),           // 24: eggs.wire.CdcQuery
+	(*ListVolumes)(nil),        // 25: eggs.wire.ListVolumes
+	(*CdcAnswer)(nil),          // 26: eggs.wire.CdcAnswer
+	(*ListKeys)(nil),           // 27: eggs.wire.ListKeys
+	(*GetFacts)(nil),           // 28: eggs.wire.GetFacts
+	(*FactsDelta)(nil),         // 29: eggs.wire.FactsDelta
+	(*Facts)(nil),              // 30: eggs.wire.Facts
+	(*GetParent)(nil),          // 31: eggs.wire.GetParent
+	(*CdcStat)(nil),            // 32: eggs.wire.CdcStat
+	(*CdcStatAnswer)(nil),      // 33: eggs.wire.CdcStatAnswer
+	(*CdcEntry)(nil),           // 34: eggs.wire.CdcEntry
+	(*CdcDone)(nil),            // 35: eggs.wire.CdcDone
+	(*CdcTransaction)(nil),     // 36: eggs.wire.CdcTransaction
+	(*CdcState)(nil),           // 37: eggs.wire.CdcState
+	(*SnapshotState)(nil),      // 38: eggs.wire.SnapshotState
+	(*OpenSession)(nil),        // 39: eggs.wire.OpenSession
+	(*DeleteVersion)(nil),      // 40: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 41: eggs.wire.SetObjectLock
+	(*LinkFile)(nil),           // 42: eggs.wire.LinkFile
+	(*AnchorFile)(nil),         // 43: eggs.wire.AnchorFile
+	(*AddLink)(nil),            // 44: eggs.wire.AddLink
+	(*MakeSnapshot)(nil),       // 45: eggs.wire.MakeSnapshot
+	(*RemoveSnapshot)(nil),     // 46: eggs.wire.RemoveSnapshot
+	(*HoldSnapshot)(nil),       // 47: eggs.wire.HoldSnapshot
+	(*SnapshotSchedule)(nil),   // 48: eggs.wire.SnapshotSchedule
+	(*PutMirror)(nil),          // 49: eggs.wire.PutMirror
+	(*RegistrationId)(nil),     // 50: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 51: eggs.wire.Confinement
+	(*Actor)(nil),              // 52: eggs.wire.Actor
+	(*Error)(nil),              // 53: eggs.wire.Error
+	(*Stub)(nil),               // 54: eggs.wire.Stub
+	(*EndedLink)(nil),          // 55: eggs.wire.EndedLink
+	(*NamedSnapshot)(nil),      // 56: eggs.wire.NamedSnapshot
+	(*Mirror)(nil),             // 57: eggs.wire.Mirror
+	(*Link)(nil),               // 58: eggs.wire.Link
+	(*Delegate)(nil),           // 59: eggs.wire.Delegate
+	(*Policies)(nil),           // 60: eggs.wire.Policies
+	(*NamedValue)(nil),         // 61: eggs.wire.NamedValue
+	(*ObjectLock)(nil),         // 62: eggs.wire.ObjectLock
+	(*Clearance)(nil),          // 63: eggs.wire.Clearance
+	(*CheckShard)(nil),         // 64: eggs.wire.CheckShard
+	(*ListNamedSnapshots)(nil), // 65: eggs.wire.ListNamedSnapshots
+	(*ListMirrors)(nil),        // 66: eggs.wire.ListMirrors
+	(*Faults)(nil),             // 67: eggs.wire.Faults
+	(*SnapshotCatalog)(nil),    // 68: eggs.wire.SnapshotCatalog
 }
 var file_wire_cdc_proto_depIdxs = []int32{
-	35, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
+	39, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
 	3,  // 1: eggs.wire.CdcRequest.mkdir:type_name -> eggs.wire.Mkdir
 	4,  // 2: eggs.wire.CdcRequest.rmdir:type_name -> eggs.wire.Rmdir
 	5,  // 3: eggs.wire.CdcRequest.rename_file:type_name -> eggs.wire.RenameFile
 	8,  // 4: eggs.wire.CdcRequest.hard_unlink:type_name -> eggs.wire.HardUnlink
 	6,  // 5: eggs.wire.CdcRequest.rename_directory:type_name -> eggs.wire.RenameDirectory
 	7,  // 6: eggs.wire.CdcRequest.resurrect_directory:type_name -> eggs.wire.ResurrectDirectory
-	36, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
-	37, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	38, // 9: eggs.wire.CdcRequest.link_file:type_name -> eggs.wire.LinkFile
-	39, // 10: eggs.wire.CdcRequest.anchor_file:type_name -> eggs.wire.AnchorFile
-	40, // 11: eggs.wire.CdcRequest.add_link:type_name -> eggs.wire.AddLink
+	40, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
+	41, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	42, // 9: eggs.wire.CdcRequest.link_file:type_name -> eggs.wire.LinkFile
+	43, // 10: eggs.wire.CdcRequest.anchor_file:type_name -> eggs.wire.AnchorFile
+	44, // 11: eggs.wire.CdcRequest.add_link:type_name -> eggs.wire.AddLink
 	9,  // 12: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
 	12, // 13: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
 	14, // 14: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
 	11, // 15: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
 	15, // 16: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
-	18, // 17: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
-	41, // 18: eggs.wire.CdcRequest.make_snapshot:type_name -> eggs.wire.MakeSnapshot
-	42, // 19: eggs.wire.CdcRequest.remove_snapshot:type_name -> eggs.wire.RemoveSnapshot
-	43, // 20: eggs.wire.CdcRequest.hold_snapshot:type_name -> eggs.wire.HoldSnapshot
-	44, // 21: eggs.wire.CdcRequest.schedule_snapshots:type_name -> eggs.wire.SnapshotSchedule
-	45, // 22: eggs.wire.CdcRequest.put_mirror:type_name -> eggs.wire.PutMirror
-	46, // 23: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
-	47, // 24: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
-	48, // 25: eggs.wire.CdcRequest.actor:type_name -> eggs.wire.Actor
-	49, // 26: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	50, // 27: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
-	51, // 28: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
-	52, // 29: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
-	53, // 30: eggs.wire.CdcReply.mirror:type_name -> eggs.wire.Mirror
-	54, // 31: eggs.wire.CdcReply.new_places:type_name -> eggs.wire.Link
-	55, // 32: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
-	56, // 33: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
-	57, // 34: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
-	58, // 35: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
-	59, // 36: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
-	10, // 37: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
-	13, // 38: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	17, // 39: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
-	0,  // 40: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
-	16, // 41: eggs.wire.PutCluster.removals:type_name -> eggs.wire.SnapshotRemoval
-	19, // 42: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	24, // 43: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	27, // 44: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	28, // 45: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	60, // 46: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	23, // 47: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	21, // 48: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
-	61, // 49: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
-	62, // 50: eggs.wire.CdcQuery.list_mirrors:type_name -> eggs.wire.ListMirrors
-	47, // 51: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
-	49, // 52: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	26, // 53: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	29, // 54: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	63, // 55: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	19, // 56: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	25, // 57: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
-	64, // 58: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
-	53, // 59: eggs.wire.CdcAnswer.mirrors:type_name -> eggs.wire.Mirror
-	10, // 60: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	13, // 61: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	14, // 62: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	16, // 63: eggs.wire.Facts.removals:type_name -> eggs.wire.SnapshotRemoval
-	1,  // 64: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	31, // 65: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	2,  // 66: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	1,  // 67: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	34, // 68: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	22, // 17: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
+	45, // 18: eggs.wire.CdcRequest.make_snapshot:type_name -> eggs.wire.MakeSnapshot
+	46, // 19: eggs.wire.CdcRequest.remove_snapshot:type_name -> eggs.wire.RemoveSnapshot
+	47, // 20: eggs.wire.CdcRequest.hold_snapshot:type_name -> eggs.wire.HoldSnapshot
+	48, // 21: eggs.wire.CdcRequest.schedule_snapshots:type_name -> eggs.wire.SnapshotSchedule
+	49, // 22: eggs.wire.CdcRequest.put_mirror:type_name -> eggs.wire.PutMirror
+	18, // 23: eggs.wire.CdcRequest.put_backup:type_name -> eggs.wire.PutBackup
+	50, // 24: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
+	51, // 25: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
+	52, // 26: eggs.wire.CdcRequest.actor:type_name -> eggs.wire.Actor
+	53, // 27: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	54, // 28: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
+	55, // 29: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
+	56, // 30: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
+	57, // 31: eggs.wire.CdcReply.mirror:type_name -> eggs.wire.Mirror
+	58, // 32: eggs.wire.CdcReply.new_places:type_name -> eggs.wire.Link
+	59, // 33: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	60, // 34: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
+	61, // 35: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
+	62, // 36: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
+	63, // 37: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
+	10, // 38: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
+	13, // 39: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
+	17, // 40: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	0,  // 41: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
+	16, // 42: eggs.wire.PutCluster.removals:type_name -> eggs.wire.SnapshotRemoval
+	19, // 43: eggs.wire.PutBackup.times:type_name -> eggs.wire.BackupTime
+	18, // 44: eggs.wire.Backups.backups:type_name -> eggs.wire.PutBackup
+	23, // 45: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	28, // 46: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	31, // 47: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	32, // 48: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	64, // 49: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	27, // 50: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	25, // 51: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
+	65, // 52: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
+	66, // 53: eggs.wire.CdcQuery.list_mirrors:type_name -> eggs.wire.ListMirrors
+	21, // 54: eggs.wire.CdcQuery.list_backups:type_name -> eggs.wire.ListBackups
+	51, // 55: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
+	53, // 56: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	30, // 57: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	33, // 58: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	67, // 59: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	23, // 60: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	29, // 61: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	68, // 62: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
+	57, // 63: eggs.wire.CdcAnswer.mirrors:type_name -> eggs.wire.Mirror
+	19, // 64: eggs.wire.CdcAnswer.backups:type_name -> eggs.wire.BackupTime
+	10, // 65: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	13, // 66: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	14, // 67: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	16, // 68: eggs.wire.Facts.removals:type_name -> eggs.wire.SnapshotRemoval
+	1,  // 69: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	35, // 70: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	2,  // 71: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	1,  // 72: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	38, // 73: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
+	74, // [74:74] is the sub-list for method output_type
+	74, // [74:74] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -3926,8 +4197,9 @@ func file_wire_cdc_proto_init() {
 		(*CdcRequest_HoldSnapshot)(nil),
 		(*CdcRequest_ScheduleSnapshots)(nil),
 		(*CdcRequest_PutMirror)(nil),
+		(*CdcRequest_PutBackup)(nil),
 	}
-	file_wire_cdc_proto_msgTypes[19].OneofWrappers = []any{
+	file_wire_cdc_proto_msgTypes[23].OneofWrappers = []any{
 		(*CdcQuery_GetFacts)(nil),
 		(*CdcQuery_GetParent)(nil),
 		(*CdcQuery_CdcStat)(nil),
@@ -3936,6 +4208,7 @@ func file_wire_cdc_proto_init() {
 		(*CdcQuery_ListVolumes)(nil),
 		(*CdcQuery_ListNamedSnapshots)(nil),
 		(*CdcQuery_ListMirrors)(nil),
+		(*CdcQuery_ListBackups)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3943,7 +4216,7 @@ func file_wire_cdc_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cdc_proto_rawDesc), len(file_wire_cdc_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   34,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -247,6 +247,7 @@ type Held struct {
 	Cut           uint64                 `protobuf:"fixed64,1,opt,name=cut,proto3" json:"cut,omitempty"`
 	Groups        []uint32               `protobuf:"varint,2,rep,packed,name=groups,proto3" json:"groups,omitempty"`   // the requested groups that this node leads
 	Indexes       []uint64               `protobuf:"varint,3,rep,packed,name=indexes,proto3" json:"indexes,omitempty"` // for each of groups: the last entry in the pinned state. Since version 10
+	Times         []int64                `protobuf:"varint,4,rep,packed,name=times,proto3" json:"times,omitempty"`     // for each of groups: the time of that entry, or 0 for the coordinator. Since version 26
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -298,6 +299,13 @@ func (x *Held) GetGroups() []uint32 {
 func (x *Held) GetIndexes() []uint64 {
 	if x != nil {
 		return x.Indexes
+	}
+	return nil
+}
+
+func (x *Held) GetTimes() []int64 {
+	if x != nil {
+		return x.Times
 	}
 	return nil
 }
@@ -679,7 +687,8 @@ type SurveyName struct {
 	Target        uint64                 `protobuf:"fixed64,1,opt,name=target,proto3" json:"target,omitempty"`
 	Dir           uint64                 `protobuf:"fixed64,2,opt,name=dir,proto3" json:"dir,omitempty"`
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	Past          bool                   `protobuf:"varint,4,opt,name=past,proto3" json:"past,omitempty"` // a snapshot edge, not a current name
+	Past          bool                   `protobuf:"varint,4,opt,name=past,proto3" json:"past,omitempty"`               // a snapshot edge, not a current name
+	Unpublished   bool                   `protobuf:"varint,5,opt,name=unpublished,proto3" json:"unpublished,omitempty"` // the intended name of a file under construction. Since version 26
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -738,6 +747,13 @@ func (x *SurveyName) GetName() string {
 func (x *SurveyName) GetPast() bool {
 	if x != nil {
 		return x.Past
+	}
+	return false
+}
+
+func (x *SurveyName) GetUnpublished() bool {
+	if x != nil {
+		return x.Unpublished
 	}
 	return false
 }
@@ -1183,11 +1199,12 @@ const file_wire_cut_proto_rawDesc = "" +
 	"\tHoldViews\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\rR\x06groups\x12\x18\n" +
 	"\aindexes\x18\x02 \x03(\x04R\aindexes\x12\x18\n" +
-	"\aflushed\x18\x03 \x01(\bR\aflushed\"J\n" +
+	"\aflushed\x18\x03 \x01(\bR\aflushed\"`\n" +
 	"\x04Held\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\rR\x06groups\x12\x18\n" +
-	"\aindexes\x18\x03 \x03(\x04R\aindexes\"_\n" +
+	"\aindexes\x18\x03 \x03(\x04R\aindexes\x12\x14\n" +
+	"\x05times\x18\x04 \x03(\x03R\x05times\"_\n" +
 	"\vSurveyGroup\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\rR\x05group\x12\x14\n" +
@@ -1233,13 +1250,14 @@ const file_wire_cut_proto_rawDesc = "" +
 	"\fPENDING_STUB\x10\x01\x12\x11\n" +
 	"\rORPHANED_STUB\x10\x02\x12\t\n" +
 	"\x05ENDED\x10\x03\x12\b\n" +
-	"\x04EDGE\x10\x04\"^\n" +
+	"\x04EDGE\x10\x04\"\x80\x01\n" +
 	"\n" +
 	"SurveyName\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
-	"\x04past\x18\x04 \x01(\bR\x04past\"\xcb\x01\n" +
+	"\x04past\x18\x04 \x01(\bR\x04past\x12 \n" +
+	"\vunpublished\x18\x05 \x01(\bR\vunpublished\"\xcb\x01\n" +
 	"\n" +
 	"SurveySpan\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +

@@ -74,7 +74,7 @@ func (x RecordSearch_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordSearch_Step.Descriptor instead.
 func (RecordSearch_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88, 0}
 }
 
 type ListUnsafe_Class int32
@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{157, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{158, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -635,6 +635,7 @@ type Verb struct {
 	//	*Verb_NoteReads
 	//	*Verb_MoveCharge
 	//	*Verb_SettleErases
+	//	*Verb_MarkArchived
 	Verb isVerb_Verb `protobuf_oneof:"verb"`
 	// Of a verb that may end a name, or is administrative. Absent in a request: that of the Hello. Since version 22.
 	Actor         *Actor `protobuf:"bytes,96,opt,name=actor,proto3" json:"actor,omitempty"`
@@ -1399,6 +1400,15 @@ func (x *Verb) GetSettleErases() *SettleErases {
 	return nil
 }
 
+func (x *Verb) GetMarkArchived() *MarkArchived {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_MarkArchived); ok {
+			return x.MarkArchived
+		}
+	}
+	return nil
+}
+
 func (x *Verb) GetActor() *Actor {
 	if x != nil {
 		return x.Actor
@@ -1736,6 +1746,10 @@ type Verb_SettleErases struct {
 	SettleErases *SettleErases `protobuf:"bytes,98,opt,name=settle_erases,json=settleErases,proto3,oneof"` // since version 23
 }
 
+type Verb_MarkArchived struct {
+	MarkArchived *MarkArchived `protobuf:"bytes,99,opt,name=mark_archived,json=markArchived,proto3,oneof"` // since version 26
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1895,6 +1909,8 @@ func (*Verb_NoteReads) isVerb_Verb() {}
 func (*Verb_MoveCharge) isVerb_Verb() {}
 
 func (*Verb_SettleErases) isVerb_Verb() {}
+
+func (*Verb_MarkArchived) isVerb_Verb() {}
 
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7239,6 +7255,68 @@ func (x *SettleErases) GetAfter() uint64 {
 	return 0
 }
 
+// MarkArchived records that an abandoned checkpoint has been copied to an unfinished version. Its writer can continue it
+// while that version exists. It fails with Conflict if the deadline is another: the writer has returned.
+type MarkArchived struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Deadline      int64                  `protobuf:"varint,2,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	Version       uint64                 `protobuf:"fixed64,3,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MarkArchived) Reset() {
+	*x = MarkArchived{}
+	mi := &file_wire_shard_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MarkArchived) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MarkArchived) ProtoMessage() {}
+
+func (x *MarkArchived) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MarkArchived.ProtoReflect.Descriptor instead.
+func (*MarkArchived) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+}
+
+func (x *MarkArchived) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *MarkArchived) GetDeadline() int64 {
+	if x != nil {
+		return x.Deadline
+	}
+	return 0
+}
+
+func (x *MarkArchived) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 // RemoveFile deletes an expired transient file without spans.
 type RemoveFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7249,7 +7327,7 @@ type RemoveFile struct {
 
 func (x *RemoveFile) Reset() {
 	*x = RemoveFile{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7261,7 +7339,7 @@ func (x *RemoveFile) String() string {
 func (*RemoveFile) ProtoMessage() {}
 
 func (x *RemoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7274,7 +7352,7 @@ func (x *RemoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFile.ProtoReflect.Descriptor instead.
 func (*RemoveFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RemoveFile) GetFile() uint64 {
@@ -7295,7 +7373,7 @@ type RemoveDirectory struct {
 
 func (x *RemoveDirectory) Reset() {
 	*x = RemoveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7307,7 +7385,7 @@ func (x *RemoveDirectory) String() string {
 func (*RemoveDirectory) ProtoMessage() {}
 
 func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7320,7 +7398,7 @@ func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDirectory.ProtoReflect.Descriptor instead.
 func (*RemoveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RemoveDirectory) GetDir() uint64 {
@@ -7351,7 +7429,7 @@ type ReleaseDirectory struct {
 
 func (x *ReleaseDirectory) Reset() {
 	*x = ReleaseDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7363,7 +7441,7 @@ func (x *ReleaseDirectory) String() string {
 func (*ReleaseDirectory) ProtoMessage() {}
 
 func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7376,7 +7454,7 @@ func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectory.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ReleaseDirectory) GetDir() uint64 {
@@ -7417,7 +7495,7 @@ type LeaveDirectory struct {
 
 func (x *LeaveDirectory) Reset() {
 	*x = LeaveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7429,7 +7507,7 @@ func (x *LeaveDirectory) String() string {
 func (*LeaveDirectory) ProtoMessage() {}
 
 func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7442,7 +7520,7 @@ func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveDirectory.ProtoReflect.Descriptor instead.
 func (*LeaveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *LeaveDirectory) GetDir() uint64 {
@@ -7497,7 +7575,7 @@ type SwapSpan struct {
 
 func (x *SwapSpan) Reset() {
 	*x = SwapSpan{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7509,7 +7587,7 @@ func (x *SwapSpan) String() string {
 func (*SwapSpan) ProtoMessage() {}
 
 func (x *SwapSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7522,7 +7600,7 @@ func (x *SwapSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapSpan.ProtoReflect.Descriptor instead.
 func (*SwapSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SwapSpan) GetFile() uint64 {
@@ -7583,7 +7661,7 @@ type WidenSpan struct {
 
 func (x *WidenSpan) Reset() {
 	*x = WidenSpan{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7595,7 +7673,7 @@ func (x *WidenSpan) String() string {
 func (*WidenSpan) ProtoMessage() {}
 
 func (x *WidenSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7608,7 +7686,7 @@ func (x *WidenSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WidenSpan.ProtoReflect.Descriptor instead.
 func (*WidenSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *WidenSpan) GetFile() uint64 {
@@ -7672,7 +7750,7 @@ type RewriteSpan struct {
 
 func (x *RewriteSpan) Reset() {
 	*x = RewriteSpan{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7684,7 +7762,7 @@ func (x *RewriteSpan) String() string {
 func (*RewriteSpan) ProtoMessage() {}
 
 func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7697,7 +7775,7 @@ func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewriteSpan.ProtoReflect.Descriptor instead.
 func (*RewriteSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RewriteSpan) GetFile() uint64 {
@@ -7763,7 +7841,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7775,7 +7853,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7788,7 +7866,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *MarkDamaged) GetFile() uint64 {
@@ -7830,7 +7908,7 @@ type AssessSpans struct {
 
 func (x *AssessSpans) Reset() {
 	*x = AssessSpans{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7842,7 +7920,7 @@ func (x *AssessSpans) String() string {
 func (*AssessSpans) ProtoMessage() {}
 
 func (x *AssessSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7855,7 +7933,7 @@ func (x *AssessSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssessSpans.ProtoReflect.Descriptor instead.
 func (*AssessSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AssessSpans) GetLimit() uint32 {
@@ -7880,7 +7958,7 @@ type BlockSearch struct {
 
 func (x *BlockSearch) Reset() {
 	*x = BlockSearch{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7892,7 +7970,7 @@ func (x *BlockSearch) String() string {
 func (*BlockSearch) ProtoMessage() {}
 
 func (x *BlockSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7905,7 +7983,7 @@ func (x *BlockSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockSearch.ProtoReflect.Descriptor instead.
 func (*BlockSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *BlockSearch) GetFirstBlock() uint64 {
@@ -7963,7 +8041,7 @@ type RecordSearch struct {
 
 func (x *RecordSearch) Reset() {
 	*x = RecordSearch{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7975,7 +8053,7 @@ func (x *RecordSearch) String() string {
 func (*RecordSearch) ProtoMessage() {}
 
 func (x *RecordSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7988,7 +8066,7 @@ func (x *RecordSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordSearch.ProtoReflect.Descriptor instead.
 func (*RecordSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RecordSearch) GetStep() RecordSearch_Step {
@@ -8034,7 +8112,7 @@ type RelocateSpan struct {
 
 func (x *RelocateSpan) Reset() {
 	*x = RelocateSpan{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8046,7 +8124,7 @@ func (x *RelocateSpan) String() string {
 func (*RelocateSpan) ProtoMessage() {}
 
 func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8059,7 +8137,7 @@ func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelocateSpan.ProtoReflect.Descriptor instead.
 func (*RelocateSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RelocateSpan) GetFile() uint64 {
@@ -8110,7 +8188,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8122,7 +8200,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8135,7 +8213,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -8171,7 +8249,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8183,7 +8261,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8196,7 +8274,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -8223,7 +8301,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8235,7 +8313,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8248,7 +8326,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -8271,7 +8349,7 @@ type MoveCharge struct {
 
 func (x *MoveCharge) Reset() {
 	*x = MoveCharge{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8283,7 +8361,7 @@ func (x *MoveCharge) String() string {
 func (*MoveCharge) ProtoMessage() {}
 
 func (x *MoveCharge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8296,7 +8374,7 @@ func (x *MoveCharge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCharge.ProtoReflect.Descriptor instead.
 func (*MoveCharge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *MoveCharge) GetFile() uint64 {
@@ -8331,7 +8409,7 @@ type ReportStored struct {
 
 func (x *ReportStored) Reset() {
 	*x = ReportStored{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8343,7 +8421,7 @@ func (x *ReportStored) String() string {
 func (*ReportStored) ProtoMessage() {}
 
 func (x *ReportStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8356,7 +8434,7 @@ func (x *ReportStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStored.ProtoReflect.Descriptor instead.
 func (*ReportStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ReportStored) GetVolume() uint64 {
@@ -8392,7 +8470,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8404,7 +8482,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8417,7 +8495,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -8494,7 +8572,7 @@ type NamedValue struct {
 
 func (x *NamedValue) Reset() {
 	*x = NamedValue{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8506,7 +8584,7 @@ func (x *NamedValue) String() string {
 func (*NamedValue) ProtoMessage() {}
 
 func (x *NamedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8519,7 +8597,7 @@ func (x *NamedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
 func (*NamedValue) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *NamedValue) GetName() string {
@@ -8546,7 +8624,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8558,7 +8636,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8571,7 +8649,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -8609,7 +8687,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8621,7 +8699,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8634,7 +8712,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -8743,7 +8821,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8755,7 +8833,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8768,7 +8846,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -8835,7 +8913,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8847,7 +8925,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8860,7 +8938,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -8904,7 +8982,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8916,7 +8994,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8929,7 +9007,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -8978,7 +9056,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8990,7 +9068,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9003,7 +9081,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -9043,7 +9121,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9055,7 +9133,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9068,7 +9146,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -9089,7 +9167,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9101,7 +9179,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9114,7 +9192,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -9143,7 +9221,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9155,7 +9233,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9168,7 +9246,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -9204,7 +9282,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9216,7 +9294,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9229,7 +9307,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -9256,7 +9334,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9268,7 +9346,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9281,7 +9359,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -9306,7 +9384,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9318,7 +9396,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9331,7 +9409,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -9389,7 +9467,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9401,7 +9479,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9414,7 +9492,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -9483,7 +9561,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9495,7 +9573,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9508,7 +9586,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -10028,7 +10106,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10040,7 +10118,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10053,7 +10131,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -10518,7 +10596,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10530,7 +10608,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10543,7 +10621,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -10597,7 +10675,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10609,7 +10687,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10622,7 +10700,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Entry) GetName() string {
@@ -10724,7 +10802,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10736,7 +10814,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10749,7 +10827,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -10789,7 +10867,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10801,7 +10879,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10814,7 +10892,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -10846,7 +10924,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10858,7 +10936,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10871,7 +10949,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -10950,7 +11028,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10962,7 +11040,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10975,7 +11053,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -11031,7 +11109,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11043,7 +11121,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11056,7 +11134,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -11129,7 +11207,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11141,7 +11219,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11154,7 +11232,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{118}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -11212,16 +11290,18 @@ type GetSpans struct {
 	NeighborBits uint32 `protobuf:"varint,5,opt,name=neighbor_bits,json=neighborBits,proto3" json:"neighbor_bits,omitempty"`
 	// With disks, leave out the spans that have no damaged block and fewer than at_least blocks on these disks. Since
 	// version 10.
-	Disks         []uint64 `protobuf:"fixed64,6,rep,packed,name=disks,proto3" json:"disks,omitempty"`
-	AtLeast       uint32   `protobuf:"varint,7,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
-	Own           bool     `protobuf:"varint,8,opt,name=own,proto3" json:"own,omitempty"` // leave out the spans that the file shares from others, as disks does. Since version 12
+	Disks   []uint64 `protobuf:"fixed64,6,rep,packed,name=disks,proto3" json:"disks,omitempty"`
+	AtLeast uint32   `protobuf:"varint,7,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	Own     bool     `protobuf:"varint,8,opt,name=own,proto3" json:"own,omitempty"` // leave out the spans that the file shares from others, as disks does. Since version 12
+	// The cluster key needs no cookie for a file under construction that maintenance covers. Since version 26.
+	Maintenance   bool `protobuf:"varint,9,opt,name=maintenance,proto3" json:"maintenance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11233,7 +11313,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11246,7 +11326,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{119}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -11305,6 +11385,13 @@ func (x *GetSpans) GetOwn() bool {
 	return false
 }
 
+func (x *GetSpans) GetMaintenance() bool {
+	if x != nil {
+		return x.Maintenance
+	}
+	return false
+}
+
 // GetExtents returns which parts of some ranges of a file ShareSpans can share. A file under construction needs its
 // cookie.
 type GetExtents struct {
@@ -11320,7 +11407,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11332,7 +11419,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11345,7 +11432,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -11404,7 +11491,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11416,7 +11503,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11429,7 +11516,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -11506,7 +11593,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11518,7 +11605,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11531,7 +11618,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -11570,7 +11657,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11582,7 +11669,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11595,7 +11682,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -11660,7 +11747,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11672,7 +11759,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11685,7 +11772,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -11730,7 +11817,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11742,7 +11829,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11755,7 +11842,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{125}
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -11809,13 +11896,14 @@ type TransientFiles struct {
 	EndedLinks    []*EndedLink           `protobuf:"bytes,5,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"`                   // with due: those after that id which await ForgetLink. Since version 14
 	DeferredDisks []uint64               `protobuf:"fixed64,6,rep,packed,name=deferred_disks,json=deferredDisks,proto3" json:"deferred_disks,omitempty"` // with due, in the first page: those that await SettleErases. Since version 23
 	Abandoned     []*TransientFile       `protobuf:"bytes,7,rep,name=abandoned,proto3" json:"abandoned,omitempty"`                                       // with due: the files with keep_as, which files omits. Since version 24
+	Lapsed        []uint64               `protobuf:"fixed64,8,rep,packed,name=lapsed,proto3" json:"lapsed,omitempty"`                                    // with due: the files that no longer wait for their writers. Since version 26
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11827,7 +11915,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11840,7 +11928,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -11892,6 +11980,13 @@ func (x *TransientFiles) GetAbandoned() []*TransientFile {
 	return nil
 }
 
+func (x *TransientFiles) GetLapsed() []uint64 {
+	if x != nil {
+		return x.Lapsed
+	}
+	return nil
+}
+
 // ListSnapshots lists the snapshot and current edges of every name with history in a directory, by (hash, name, time).
 // With name it lists only that name's edges. With before it lists at most limit of the newest edges older than that,
 // still in time order; end means that there is none before them. With back the names are in descending order, starting
@@ -11914,7 +12009,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11926,7 +12021,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11939,7 +12034,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -12029,7 +12124,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12041,7 +12136,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12054,7 +12149,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -12171,7 +12266,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12183,7 +12278,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12196,7 +12291,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -12271,7 +12366,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12283,7 +12378,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12296,7 +12391,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -12348,7 +12443,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12360,7 +12455,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12373,7 +12468,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -12415,7 +12510,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12427,7 +12522,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12440,7 +12535,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -12475,7 +12570,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12487,7 +12582,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12500,7 +12595,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -12538,7 +12633,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12550,7 +12645,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12563,7 +12658,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -12610,7 +12705,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12622,7 +12717,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12635,7 +12730,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -12705,7 +12800,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12717,7 +12812,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12730,7 +12825,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -12757,7 +12852,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12769,7 +12864,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12782,7 +12877,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -12812,7 +12907,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12824,7 +12919,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12837,7 +12932,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{138}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -12879,7 +12974,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12891,7 +12986,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12904,7 +12999,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{139}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -12926,7 +13021,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12938,7 +13033,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12951,7 +13046,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{140}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -12986,7 +13081,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12998,7 +13093,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13011,7 +13106,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{141}
+	return file_wire_shard_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -13048,7 +13143,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13060,7 +13155,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13073,7 +13168,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{142}
+	return file_wire_shard_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -13116,7 +13211,7 @@ type ListNameless struct {
 
 func (x *ListNameless) Reset() {
 	*x = ListNameless{}
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13128,7 +13223,7 @@ func (x *ListNameless) String() string {
 func (*ListNameless) ProtoMessage() {}
 
 func (x *ListNameless) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13141,7 +13236,7 @@ func (x *ListNameless) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNameless.ProtoReflect.Descriptor instead.
 func (*ListNameless) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{143}
+	return file_wire_shard_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListNameless) GetAfter() uint64 {
@@ -13169,7 +13264,7 @@ type NamelessUses struct {
 
 func (x *NamelessUses) Reset() {
 	*x = NamelessUses{}
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13181,7 +13276,7 @@ func (x *NamelessUses) String() string {
 func (*NamelessUses) ProtoMessage() {}
 
 func (x *NamelessUses) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13194,7 +13289,7 @@ func (x *NamelessUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUses.ProtoReflect.Descriptor instead.
 func (*NamelessUses) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+	return file_wire_shard_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *NamelessUses) GetUses() []*NamelessUse {
@@ -13233,7 +13328,7 @@ type NamelessUse struct {
 
 func (x *NamelessUse) Reset() {
 	*x = NamelessUse{}
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13245,7 +13340,7 @@ func (x *NamelessUse) String() string {
 func (*NamelessUse) ProtoMessage() {}
 
 func (x *NamelessUse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13258,7 +13353,7 @@ func (x *NamelessUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUse.ProtoReflect.Descriptor instead.
 func (*NamelessUse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{145}
+	return file_wire_shard_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *NamelessUse) GetFile() uint64 {
@@ -13312,7 +13407,7 @@ type ListStored struct {
 
 func (x *ListStored) Reset() {
 	*x = ListStored{}
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13324,7 +13419,7 @@ func (x *ListStored) String() string {
 func (*ListStored) ProtoMessage() {}
 
 func (x *ListStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13337,7 +13432,7 @@ func (x *ListStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
 func (*ListStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{146}
+	return file_wire_shard_proto_rawDescGZIP(), []int{147}
 }
 
 // StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
@@ -13352,7 +13447,7 @@ type StoredBytes struct {
 
 func (x *StoredBytes) Reset() {
 	*x = StoredBytes{}
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13364,7 +13459,7 @@ func (x *StoredBytes) String() string {
 func (*StoredBytes) ProtoMessage() {}
 
 func (x *StoredBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13377,7 +13472,7 @@ func (x *StoredBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
 func (*StoredBytes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{147}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *StoredBytes) GetVolumes() []uint64 {
@@ -13405,7 +13500,7 @@ type StatVolumes struct {
 
 func (x *StatVolumes) Reset() {
 	*x = StatVolumes{}
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13417,7 +13512,7 @@ func (x *StatVolumes) String() string {
 func (*StatVolumes) ProtoMessage() {}
 
 func (x *StatVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13430,7 +13525,7 @@ func (x *StatVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
 func (*StatVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{148}
+	return file_wire_shard_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *StatVolumes) GetIds() []uint64 {
@@ -13453,7 +13548,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13465,7 +13560,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13478,7 +13573,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{149}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -13513,7 +13608,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13525,7 +13620,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13538,7 +13633,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{150}
+	return file_wire_shard_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -13576,7 +13671,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13588,7 +13683,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13601,7 +13696,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{151}
+	return file_wire_shard_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -13644,7 +13739,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13656,7 +13751,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13669,7 +13764,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{152}
+	return file_wire_shard_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -13714,7 +13809,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13726,7 +13821,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13739,7 +13834,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{153}
+	return file_wire_shard_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -13783,7 +13878,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13795,7 +13890,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13808,7 +13903,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{154}
+	return file_wire_shard_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -13857,7 +13952,7 @@ type ListLost struct {
 
 func (x *ListLost) Reset() {
 	*x = ListLost{}
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13869,7 +13964,7 @@ func (x *ListLost) String() string {
 func (*ListLost) ProtoMessage() {}
 
 func (x *ListLost) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13882,7 +13977,7 @@ func (x *ListLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLost.ProtoReflect.Descriptor instead.
 func (*ListLost) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{155}
+	return file_wire_shard_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListLost) GetGone() []uint64 {
@@ -13912,7 +14007,7 @@ type LostFiles struct {
 
 func (x *LostFiles) Reset() {
 	*x = LostFiles{}
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13924,7 +14019,7 @@ func (x *LostFiles) String() string {
 func (*LostFiles) ProtoMessage() {}
 
 func (x *LostFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13937,7 +14032,7 @@ func (x *LostFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostFiles.ProtoReflect.Descriptor instead.
 func (*LostFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{156}
+	return file_wire_shard_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *LostFiles) GetFiles() []uint64 {
@@ -13987,7 +14082,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13999,7 +14094,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14012,7 +14107,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{157}
+	return file_wire_shard_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -14045,7 +14140,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14057,7 +14152,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14070,7 +14165,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{158}
+	return file_wire_shard_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -14100,7 +14195,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14112,7 +14207,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14125,7 +14220,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{159}
+	return file_wire_shard_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -14221,7 +14316,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14233,7 +14328,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14246,7 +14341,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{160}
+	return file_wire_shard_proto_rawDescGZIP(), []int{161}
 }
 
 type Fault struct {
@@ -14260,7 +14355,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14272,7 +14367,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14285,7 +14380,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{161}
+	return file_wire_shard_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -14318,7 +14413,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14330,7 +14425,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14343,7 +14438,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{162}
+	return file_wire_shard_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -14380,13 +14475,14 @@ type ShardEntry struct {
 	Contended []uint64          `protobuf:"fixed64,14,rep,packed,name=contended,proto3" json:"contended,omitempty"` // directories in which the request gets no delegation
 	// Since version 10: digests of the failure domains of disks, or empty if all are 0. 0: the node is its own domain.
 	Domains       []uint64 `protobuf:"fixed64,15,rep,packed,name=domains,proto3" json:"domains,omitempty"`
+	Lost          []uint32 `protobuf:"varint,16,rep,packed,name=lost,proto3" json:"lost,omitempty"` // the verbs that would save or link lost content. Since version 26
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[163]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14398,7 +14494,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[163]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14411,7 +14507,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{163}
+	return file_wire_shard_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -14519,6 +14615,13 @@ func (x *ShardEntry) GetDomains() []uint64 {
 	return nil
 }
 
+func (x *ShardEntry) GetLost() []uint32 {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
 // Choice is the placement that prepare chose for a span: a disk for each block.
 type Choice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -14531,7 +14634,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[164]
+	mi := &file_wire_shard_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14543,7 +14646,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[164]
+	mi := &file_wire_shard_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14556,7 +14659,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{164}
+	return file_wire_shard_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -14628,7 +14731,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\x8e%\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\xce%\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -14733,7 +14836,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"note_reads\x18X \x01(\v2\x14.eggs.wire.NoteReadsH\x00R\tnoteReads\x128\n" +
 	"\vmove_charge\x18a \x01(\v2\x15.eggs.wire.MoveChargeH\x00R\n" +
 	"moveCharge\x12>\n" +
-	"\rsettle_erases\x18b \x01(\v2\x17.eggs.wire.SettleErasesH\x00R\fsettleErases\x12&\n" +
+	"\rsettle_erases\x18b \x01(\v2\x17.eggs.wire.SettleErasesH\x00R\fsettleErases\x12>\n" +
+	"\rmark_archived\x18c \x01(\v2\x17.eggs.wire.MarkArchivedH\x00R\fmarkArchived\x12&\n" +
 	"\x05actor\x18` \x01(\v2\x10.eggs.wire.ActorR\x05actorB\x06\n" +
 	"\x04verb\"\xee\b\n" +
 	"\x06Result\x12A\n" +
@@ -15147,7 +15251,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\fSettleErases\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12(\n" +
 	"\x06proofs\x18\x02 \x03(\v2\x10.eggs.wire.ProofR\x06proofs\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\x06R\x05after\" \n" +
+	"\x05after\x18\x03 \x01(\x06R\x05after\"X\n" +
+	"\fMarkArchived\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x1a\n" +
+	"\bdeadline\x18\x02 \x01(\x03R\bdeadline\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x06R\aversion\" \n" +
 	"\n" +
 	"RemoveFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\"W\n" +
@@ -15473,7 +15581,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04only\x18\x03 \x01(\bR\x04only\x12\x10\n" +
 	"\x03end\x18\x04 \x01(\bR\x03end\x12&\n" +
 	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\x12!\n" +
-	"\fothers_write\x18\x06 \x01(\bR\vothersWrite\"\xce\x01\n" +
+	"\fothers_write\x18\x06 \x01(\bR\vothersWrite\"\xf0\x01\n" +
 	"\bGetSpans\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
@@ -15482,7 +15590,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rneighbor_bits\x18\x05 \x01(\rR\fneighborBits\x12\x14\n" +
 	"\x05disks\x18\x06 \x03(\x06R\x05disks\x12\x19\n" +
 	"\bat_least\x18\a \x01(\rR\aatLeast\x12\x10\n" +
-	"\x03own\x18\b \x01(\bR\x03own\"\x82\x01\n" +
+	"\x03own\x18\b \x01(\bR\x03own\x12 \n" +
+	"\vmaintenance\x18\t \x01(\bR\vmaintenance\"\x82\x01\n" +
 	"\n" +
 	"GetExtents\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
@@ -15526,7 +15635,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x03 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\x04R\x04size\x12\x18\n" +
-	"\aexpired\x18\x06 \x01(\bR\aexpired\"\x9d\x02\n" +
+	"\aexpired\x18\x06 \x01(\bR\aexpired\"\xb5\x02\n" +
 	"\x0eTransientFiles\x12.\n" +
 	"\x05files\x18\x01 \x03(\v2\x18.eggs.wire.TransientFileR\x05files\x12\x10\n" +
 	"\x03now\x18\x02 \x01(\x03R\x03now\x12\x10\n" +
@@ -15535,7 +15644,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vended_links\x18\x05 \x03(\v2\x14.eggs.wire.EndedLinkR\n" +
 	"endedLinks\x12%\n" +
 	"\x0edeferred_disks\x18\x06 \x03(\x06R\rdeferredDisks\x126\n" +
-	"\tabandoned\x18\a \x03(\v2\x18.eggs.wire.TransientFileR\tabandoned\"\xd9\x01\n" +
+	"\tabandoned\x18\a \x03(\v2\x18.eggs.wire.TransientFileR\tabandoned\x12\x16\n" +
+	"\x06lapsed\x18\b \x03(\x06R\x06lapsed\"\xd9\x01\n" +
 	"\rListSnapshots\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x14\n" +
@@ -15736,7 +15846,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x10\n" +
 	"\x03dir\x18\x03 \x01(\x06R\x03dir\"2\n" +
 	"\x06Faults\x12(\n" +
-	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\"\xc8\x03\n" +
+	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\"\xdc\x03\n" +
 	"\n" +
 	"ShardEntry\x12\x14\n" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x121\n" +
@@ -15755,7 +15865,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05nodes\x18\f \x03(\x06R\x05nodes\x12/\n" +
 	"\x05evict\x18\r \x03(\v2\x19.eggs.wire.RegistrationIdR\x05evict\x12\x1c\n" +
 	"\tcontended\x18\x0e \x03(\x06R\tcontended\x12\x18\n" +
-	"\adomains\x18\x0f \x03(\x06R\adomains\"f\n" +
+	"\adomains\x18\x0f \x03(\x06R\adomains\x12\x12\n" +
+	"\x04lost\x18\x10 \x03(\rR\x04lost\"f\n" +
 	"\x06Choice\x12\x14\n" +
 	"\x05disks\x18\x01 \x03(\x06R\x05disks\x12&\n" +
 	"\x05error\x18\x02 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x1e\n" +
@@ -15776,7 +15887,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 165)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 166)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -15857,147 +15968,148 @@ var file_wire_shard_proto_goTypes = []any{
 	(*SpanCondemned)(nil),      // 76: eggs.wire.SpanCondemned
 	(*RemoveSpan)(nil),         // 77: eggs.wire.RemoveSpan
 	(*SettleErases)(nil),       // 78: eggs.wire.SettleErases
-	(*RemoveFile)(nil),         // 79: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 80: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 81: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 82: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 83: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 84: eggs.wire.WidenSpan
-	(*RewriteSpan)(nil),        // 85: eggs.wire.RewriteSpan
-	(*MarkDamaged)(nil),        // 86: eggs.wire.MarkDamaged
-	(*AssessSpans)(nil),        // 87: eggs.wire.AssessSpans
-	(*BlockSearch)(nil),        // 88: eggs.wire.BlockSearch
-	(*RecordSearch)(nil),       // 89: eggs.wire.RecordSearch
-	(*RelocateSpan)(nil),       // 90: eggs.wire.RelocateSpan
-	(*ReportUsage)(nil),        // 91: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 92: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 93: eggs.wire.RecountUsage
-	(*MoveCharge)(nil),         // 94: eggs.wire.MoveCharge
-	(*ReportStored)(nil),       // 95: eggs.wire.ReportStored
-	(*CreateDirectory)(nil),    // 96: eggs.wire.CreateDirectory
-	(*NamedValue)(nil),         // 97: eggs.wire.NamedValue
-	(*UncreateDirectory)(nil),  // 98: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 99: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 100: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 101: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 102: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 103: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 104: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 105: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 106: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 107: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 108: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 109: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 110: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 111: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 112: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 113: eggs.wire.Lookup
-	(*Entry)(nil),              // 114: eggs.wire.Entry
-	(*Stat)(nil),               // 115: eggs.wire.Stat
-	(*Attrs)(nil),              // 116: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 117: eggs.wire.ReadDir
-	(*Entries)(nil),            // 118: eggs.wire.Entries
-	(*Browse)(nil),             // 119: eggs.wire.Browse
-	(*Browsed)(nil),            // 120: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 121: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 122: eggs.wire.GetExtents
-	(*Extent)(nil),             // 123: eggs.wire.Extent
-	(*Extents)(nil),            // 124: eggs.wire.Extents
-	(*Spans)(nil),              // 125: eggs.wire.Spans
-	(*ListTransient)(nil),      // 126: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 127: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 128: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 129: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 130: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 131: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 132: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 133: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 134: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 135: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 136: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 137: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 138: eggs.wire.ListFiles
-	(*Files)(nil),              // 139: eggs.wire.Files
-	(*BadBlock)(nil),           // 140: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 141: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 142: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 143: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 144: eggs.wire.ChangedDirs
-	(*ListNameless)(nil),       // 145: eggs.wire.ListNameless
-	(*NamelessUses)(nil),       // 146: eggs.wire.NamelessUses
-	(*NamelessUse)(nil),        // 147: eggs.wire.NamelessUse
-	(*ListStored)(nil),         // 148: eggs.wire.ListStored
-	(*StoredBytes)(nil),        // 149: eggs.wire.StoredBytes
-	(*StatVolumes)(nil),        // 150: eggs.wire.StatVolumes
-	(*ListNarrow)(nil),         // 151: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 152: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 153: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 154: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 155: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 156: eggs.wire.SafetyPage
-	(*ListLost)(nil),           // 157: eggs.wire.ListLost
-	(*LostFiles)(nil),          // 158: eggs.wire.LostFiles
-	(*ListUnsafe)(nil),         // 159: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 160: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 161: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 162: eggs.wire.CheckShard
-	(*Fault)(nil),              // 163: eggs.wire.Fault
-	(*Faults)(nil),             // 164: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 165: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 166: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 167: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 168: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 169: eggs.wire.EpochStep
-	(*Error)(nil),              // 170: eggs.wire.Error
-	(*Process)(nil),            // 171: eggs.wire.Process
-	(*Attr)(nil),               // 172: eggs.wire.Attr
-	(*Register)(nil),           // 173: eggs.wire.Register
-	(*Unregister)(nil),         // 174: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 175: eggs.wire.SetLocks
-	(*Evict)(nil),              // 176: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 177: eggs.wire.GuardVolume
-	(*Actor)(nil),              // 178: eggs.wire.Actor
-	(*Registered)(nil),         // 179: eggs.wire.Registered
-	(*LocksSet)(nil),           // 180: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 181: eggs.wire.Evicted
-	(*Certificate)(nil),        // 182: eggs.wire.Certificate
-	(*Proof)(nil),              // 183: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 184: eggs.wire.ObjectLock
-	(*LinkLease)(nil),          // 185: eggs.wire.LinkLease
-	(*AttrHistory)(nil),        // 186: eggs.wire.AttrHistory
-	(*Policies)(nil),           // 187: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 188: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 189: eggs.wire.Clearance
-	(*Location)(nil),           // 190: eggs.wire.Location
-	(*Usage)(nil),              // 191: eggs.wire.Usage
-	(*Delegate)(nil),           // 192: eggs.wire.Delegate
-	(*Presence)(nil),           // 193: eggs.wire.Presence
-	(*TestLock)(nil),           // 194: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 195: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 196: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 197: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 198: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 199: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 200: eggs.wire.SpanClass
-	(*Span)(nil),               // 201: eggs.wire.Span
-	(*Safety)(nil),             // 202: eggs.wire.Safety
+	(*MarkArchived)(nil),       // 79: eggs.wire.MarkArchived
+	(*RemoveFile)(nil),         // 80: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 81: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 82: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 83: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 84: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 85: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 86: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 87: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 88: eggs.wire.AssessSpans
+	(*BlockSearch)(nil),        // 89: eggs.wire.BlockSearch
+	(*RecordSearch)(nil),       // 90: eggs.wire.RecordSearch
+	(*RelocateSpan)(nil),       // 91: eggs.wire.RelocateSpan
+	(*ReportUsage)(nil),        // 92: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 93: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 94: eggs.wire.RecountUsage
+	(*MoveCharge)(nil),         // 95: eggs.wire.MoveCharge
+	(*ReportStored)(nil),       // 96: eggs.wire.ReportStored
+	(*CreateDirectory)(nil),    // 97: eggs.wire.CreateDirectory
+	(*NamedValue)(nil),         // 98: eggs.wire.NamedValue
+	(*UncreateDirectory)(nil),  // 99: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 100: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 101: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 102: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 103: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 104: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 105: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 106: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 107: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 108: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 109: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 110: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 111: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 112: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 113: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 114: eggs.wire.Lookup
+	(*Entry)(nil),              // 115: eggs.wire.Entry
+	(*Stat)(nil),               // 116: eggs.wire.Stat
+	(*Attrs)(nil),              // 117: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 118: eggs.wire.ReadDir
+	(*Entries)(nil),            // 119: eggs.wire.Entries
+	(*Browse)(nil),             // 120: eggs.wire.Browse
+	(*Browsed)(nil),            // 121: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 122: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 123: eggs.wire.GetExtents
+	(*Extent)(nil),             // 124: eggs.wire.Extent
+	(*Extents)(nil),            // 125: eggs.wire.Extents
+	(*Spans)(nil),              // 126: eggs.wire.Spans
+	(*ListTransient)(nil),      // 127: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 128: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 129: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 130: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 131: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 132: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 133: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 134: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 135: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 136: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 137: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 138: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 139: eggs.wire.ListFiles
+	(*Files)(nil),              // 140: eggs.wire.Files
+	(*BadBlock)(nil),           // 141: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 142: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 143: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 144: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 145: eggs.wire.ChangedDirs
+	(*ListNameless)(nil),       // 146: eggs.wire.ListNameless
+	(*NamelessUses)(nil),       // 147: eggs.wire.NamelessUses
+	(*NamelessUse)(nil),        // 148: eggs.wire.NamelessUse
+	(*ListStored)(nil),         // 149: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 150: eggs.wire.StoredBytes
+	(*StatVolumes)(nil),        // 151: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 152: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 153: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 154: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 155: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 156: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 157: eggs.wire.SafetyPage
+	(*ListLost)(nil),           // 158: eggs.wire.ListLost
+	(*LostFiles)(nil),          // 159: eggs.wire.LostFiles
+	(*ListUnsafe)(nil),         // 160: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 161: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 162: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 163: eggs.wire.CheckShard
+	(*Fault)(nil),              // 164: eggs.wire.Fault
+	(*Faults)(nil),             // 165: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 166: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 167: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 168: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 169: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 170: eggs.wire.EpochStep
+	(*Error)(nil),              // 171: eggs.wire.Error
+	(*Process)(nil),            // 172: eggs.wire.Process
+	(*Attr)(nil),               // 173: eggs.wire.Attr
+	(*Register)(nil),           // 174: eggs.wire.Register
+	(*Unregister)(nil),         // 175: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 176: eggs.wire.SetLocks
+	(*Evict)(nil),              // 177: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 178: eggs.wire.GuardVolume
+	(*Actor)(nil),              // 179: eggs.wire.Actor
+	(*Registered)(nil),         // 180: eggs.wire.Registered
+	(*LocksSet)(nil),           // 181: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 182: eggs.wire.Evicted
+	(*Certificate)(nil),        // 183: eggs.wire.Certificate
+	(*Proof)(nil),              // 184: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 185: eggs.wire.ObjectLock
+	(*LinkLease)(nil),          // 186: eggs.wire.LinkLease
+	(*AttrHistory)(nil),        // 187: eggs.wire.AttrHistory
+	(*Policies)(nil),           // 188: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 189: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 190: eggs.wire.Clearance
+	(*Location)(nil),           // 191: eggs.wire.Location
+	(*Usage)(nil),              // 192: eggs.wire.Usage
+	(*Delegate)(nil),           // 193: eggs.wire.Delegate
+	(*Presence)(nil),           // 194: eggs.wire.Presence
+	(*TestLock)(nil),           // 195: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 196: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 197: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 198: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 199: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 200: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 201: eggs.wire.SpanClass
+	(*Span)(nil),               // 202: eggs.wire.Span
+	(*Safety)(nil),             // 203: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	167, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	168, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	169, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	170, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	168, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	169, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	170, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	171, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	39,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	171, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	172, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
 	43,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
-	172, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	114, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	173, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	115, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
 	13,  // 17: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
@@ -16018,10 +16130,10 @@ var file_wire_shard_proto_depIdxs = []int32{
 	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	173, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	174, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	175, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	176, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	174, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	175, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	176, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	177, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
@@ -16036,30 +16148,30 @@ var file_wire_shard_proto_depIdxs = []int32{
 	74,  // 50: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
 	75,  // 51: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
 	77,  // 52: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	79,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	80,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	83,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	81,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	82,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	91,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	92,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	93,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	84,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	85,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	86,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	87,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	96,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	99,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	101, // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	102, // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	103, // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	105, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	109, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	110, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	98,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	106, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	107, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	108, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	80,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	81,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	84,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	82,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	83,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	92,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	93,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	94,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	85,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	86,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	87,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	88,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	97,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	100, // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	102, // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	103, // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	104, // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	106, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	110, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	111, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	99,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	107, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	108, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	109, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
 	72,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
 	73,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
 	33,  // 79: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
@@ -16067,193 +16179,194 @@ var file_wire_shard_proto_depIdxs = []int32{
 	52,  // 81: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
 	53,  // 82: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
 	54,  // 83: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
-	89,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
-	90,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
-	95,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	177, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	90,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
+	91,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
+	96,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
+	178, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
 	44,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
 	45,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
 	46,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
 	47,  // 91: eggs.wire.Verb.scan_links:type_name -> eggs.wire.ScanLinks
 	59,  // 92: eggs.wire.Verb.note_reads:type_name -> eggs.wire.NoteReads
-	94,  // 93: eggs.wire.Verb.move_charge:type_name -> eggs.wire.MoveCharge
+	95,  // 93: eggs.wire.Verb.move_charge:type_name -> eggs.wire.MoveCharge
 	78,  // 94: eggs.wire.Verb.settle_erases:type_name -> eggs.wire.SettleErases
-	178, // 95: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
-	10,  // 96: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 97: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 98: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 99: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	35,  // 100: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	66,  // 101: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	64,  // 102: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 103: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	179, // 104: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	180, // 105: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	181, // 106: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 107: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	76,  // 108: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	100, // 109: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	104, // 110: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 111: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	38,  // 112: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	68,  // 113: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
-	28,  // 114: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
-	60,  // 115: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
-	182, // 116: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	183, // 117: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	182, // 118: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 119: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	183, // 120: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	184, // 121: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	185, // 122: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
-	28,  // 123: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
-	97,  // 124: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
-	186, // 125: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
-	28,  // 126: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
-	28,  // 127: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
-	29,  // 128: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
-	29,  // 129: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
-	28,  // 130: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
-	187, // 131: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	43,  // 132: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	43,  // 133: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	43,  // 134: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	43,  // 135: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	51,  // 136: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	188, // 137: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	187, // 138: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	36,  // 139: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	38,  // 140: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	30,  // 141: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
-	30,  // 142: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
-	187, // 143: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	184, // 144: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	71,  // 145: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	71,  // 146: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	189, // 147: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	71,  // 148: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	184, // 149: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	184, // 150: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	189, // 151: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	182, // 152: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	183, // 153: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	183, // 154: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
-	189, // 155: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 156: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	190, // 157: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	191, // 158: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	192, // 159: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	187, // 160: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	97,  // 161: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	191, // 162: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	184, // 163: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	193, // 164: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	191, // 165: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	193, // 166: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	191, // 167: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	189, // 168: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	113, // 169: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	115, // 170: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	117, // 171: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	121, // 172: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	126, // 173: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	129, // 174: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	132, // 175: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	134, // 176: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	160, // 177: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	162, // 178: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	138, // 179: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	141, // 180: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	142, // 181: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	151, // 182: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	119, // 183: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	155, // 184: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	159, // 185: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	194, // 186: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	195, // 187: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	153, // 188: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	136, // 189: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	122, // 190: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	148, // 191: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	150, // 192: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	196, // 193: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	48,  // 194: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	49,  // 195: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	145, // 196: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
-	157, // 197: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
-	168, // 198: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	170, // 199: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	114, // 200: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	116, // 201: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	118, // 202: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	125, // 203: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	128, // 204: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	131, // 205: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	133, // 206: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	135, // 207: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	161, // 208: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	164, // 209: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	139, // 210: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	144, // 211: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	152, // 212: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	120, // 213: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	156, // 214: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	139, // 215: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	180, // 216: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	197, // 217: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	154, // 218: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	137, // 219: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	124, // 220: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	149, // 221: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	198, // 222: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	199, // 223: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	50,  // 224: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	50,  // 225: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	146, // 226: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
-	158, // 227: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
-	172, // 228: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	125, // 229: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	184, // 230: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	172, // 231: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	114, // 232: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	172, // 233: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	114, // 234: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 235: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	200, // 236: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	123, // 237: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	172, // 238: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	201, // 239: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	182, // 240: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	125, // 241: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	127, // 242: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	39,  // 243: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	127, // 244: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
-	184, // 245: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	193, // 246: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	178, // 247: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	130, // 248: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	172, // 249: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	172, // 250: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	140, // 251: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	140, // 252: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	191, // 253: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	143, // 254: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	43,  // 255: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	147, // 256: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
-	152, // 257: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	202, // 258: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 259: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	88,  // 260: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	163, // 261: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 262: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	166, // 263: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	167, // 264: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	170, // 265: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	266, // [266:266] is the sub-list for method output_type
-	266, // [266:266] is the sub-list for method input_type
-	266, // [266:266] is the sub-list for extension type_name
-	266, // [266:266] is the sub-list for extension extendee
-	0,   // [0:266] is the sub-list for field type_name
+	79,  // 95: eggs.wire.Verb.mark_archived:type_name -> eggs.wire.MarkArchived
+	179, // 96: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
+	10,  // 97: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 98: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 99: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 100: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	35,  // 101: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	66,  // 102: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	64,  // 103: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 104: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	180, // 105: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	181, // 106: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	182, // 107: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 108: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	76,  // 109: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	101, // 110: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	105, // 111: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 112: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	38,  // 113: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	68,  // 114: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
+	28,  // 115: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
+	60,  // 116: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
+	183, // 117: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	184, // 118: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	183, // 119: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 120: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	184, // 121: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	185, // 122: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	186, // 123: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	28,  // 124: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
+	98,  // 125: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
+	187, // 126: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	28,  // 127: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
+	28,  // 128: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
+	29,  // 129: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
+	29,  // 130: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
+	28,  // 131: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
+	188, // 132: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	43,  // 133: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	43,  // 134: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	43,  // 135: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	43,  // 136: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	51,  // 137: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	189, // 138: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	188, // 139: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	36,  // 140: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	38,  // 141: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	30,  // 142: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
+	30,  // 143: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
+	188, // 144: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	185, // 145: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	71,  // 146: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	71,  // 147: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	190, // 148: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	71,  // 149: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	185, // 150: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	185, // 151: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	190, // 152: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	183, // 153: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	184, // 154: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	184, // 155: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
+	190, // 156: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 157: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	191, // 158: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	192, // 159: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	193, // 160: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	188, // 161: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	98,  // 162: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	192, // 163: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	185, // 164: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	194, // 165: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	192, // 166: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	194, // 167: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	192, // 168: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	190, // 169: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	114, // 170: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	116, // 171: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	118, // 172: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	122, // 173: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	127, // 174: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	130, // 175: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	133, // 176: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	135, // 177: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	161, // 178: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	163, // 179: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	139, // 180: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	142, // 181: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	143, // 182: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	152, // 183: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	120, // 184: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	156, // 185: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	160, // 186: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	195, // 187: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	196, // 188: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	154, // 189: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	137, // 190: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	123, // 191: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	149, // 192: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	151, // 193: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	197, // 194: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	48,  // 195: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	49,  // 196: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	146, // 197: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
+	158, // 198: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
+	169, // 199: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	171, // 200: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	115, // 201: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	117, // 202: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	119, // 203: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	126, // 204: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	129, // 205: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	132, // 206: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	134, // 207: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	136, // 208: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	162, // 209: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	165, // 210: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	140, // 211: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	145, // 212: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	153, // 213: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	121, // 214: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	157, // 215: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	140, // 216: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	181, // 217: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	198, // 218: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	155, // 219: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	138, // 220: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	125, // 221: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	150, // 222: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	199, // 223: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	200, // 224: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	50,  // 225: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	50,  // 226: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	147, // 227: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
+	159, // 228: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
+	173, // 229: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	126, // 230: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	185, // 231: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	173, // 232: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	115, // 233: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	173, // 234: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	115, // 235: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 236: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	201, // 237: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	124, // 238: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	173, // 239: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	202, // 240: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	183, // 241: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	126, // 242: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	128, // 243: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	39,  // 244: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	128, // 245: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
+	185, // 246: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	194, // 247: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	179, // 248: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	131, // 249: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	173, // 250: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	173, // 251: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	141, // 252: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	141, // 253: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	192, // 254: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	144, // 255: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	43,  // 256: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	148, // 257: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	153, // 258: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	203, // 259: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 260: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	89,  // 261: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	164, // 262: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 263: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	167, // 264: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	168, // 265: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	171, // 266: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	267, // [267:267] is the sub-list for method output_type
+	267, // [267:267] is the sub-list for method input_type
+	267, // [267:267] is the sub-list for extension type_name
+	267, // [267:267] is the sub-list for extension extendee
+	0,   // [0:267] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -16347,6 +16460,7 @@ func file_wire_shard_proto_init() {
 		(*Verb_NoteReads)(nil),
 		(*Verb_MoveCharge)(nil),
 		(*Verb_SettleErases)(nil),
+		(*Verb_MarkArchived)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -16370,7 +16484,7 @@ func file_wire_shard_proto_init() {
 		(*Result_FileAttrs)(nil),
 		(*Result_ReadsNoted)(nil),
 	}
-	file_wire_shard_proto_msgTypes[109].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[110].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -16401,7 +16515,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListNameless)(nil),
 		(*ShardQuery_ListLost)(nil),
 	}
-	file_wire_shard_proto_msgTypes[110].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[111].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -16437,7 +16551,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   165,
+			NumMessages:   166,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

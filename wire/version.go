@@ -87,6 +87,9 @@ import (
 //	25 2027-01-01  many files (since b6cfc0fa). A moved file records its new directory. Shards list the lost files and
 //	               the old versions of a volume. The removal of a snapshot names its volume: see packages raftshard,
 //	               cdc, loss and space
+//	26 2027-01-02  files in use. Maintenance covers files under construction, and a checkpoint outlasts
+//	               its archiving: see package raftshard. The coordinator records the newest backups, whose versions
+//	               are not thinned: see packages cdc and gc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -100,7 +103,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 25
+const newest = 26
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -173,6 +176,9 @@ const (
 	WritebackVersion = 24 // checkpoints outlast their deadline, and versions can be interim
 
 	ManyFilesVersion = 25 // files record their latest directory, and shards list lost files and old versions by volume
+
+	OpenFilesVersion   = 26 // maintenance covers files under construction, and archived checkpoints can be continued
+	BackupTimesVersion = 26 // the coordinator records the times of the newest backups
 )
 
 // oldest is the oldest supported version, that of the first release.

@@ -126,8 +126,8 @@ func delayText(d membership.Delay) string {
 			"can't", d.Unmoved))
 	}
 	if d.Writing > 0 {
-		all = append(all, fmt.Sprintf("%d files are under construction, and are waited for until they are closed, "+
-			"or for two hours if their writers are dead: see 'eggs transient-files'", d.Writing))
+		all = append(all, fmt.Sprintf("%d files are under construction: a span moves once its writer has finished it, "+
+			"or is dropped after two hours if the writer is dead: see 'eggs transient-files'", d.Writing))
 	}
 	const erasing = "blocks that were moved or deleted wait to be erased"
 	switch {

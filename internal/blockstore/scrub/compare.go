@@ -182,7 +182,9 @@ func (c *comparison) examine(ctx context.Context, b *wire.BadBlock, marked bool)
 // been erased.
 func (c *comparison) mark(ctx context.Context, b *wire.BadBlock) (bool, error) {
 	ans, err := c.query(ctx, &wire.ShardQuery{
-		Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{File: b.File, Offset: b.Offset, Length: 1}},
+		Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{
+			File: b.File, Offset: b.Offset, Length: 1, Maintenance: true,
+		}},
 	})
 	inSpan := slices.ContainsFunc(ans.GetGetSpans().GetRead(), func(c *wire.Certificate) bool {
 		return c.Block == b.Block

@@ -302,7 +302,7 @@ func (r *Reader) span(ctx context.Context, off int64) (*blockio.Span, error) {
 	if s := r.cachedSpan(off); s != nil {
 		return s, nil
 	}
-	spans, _, err := r.getSpans(r.fetching.Observe(ctx), off, spanAhead)
+	spans, _, err := r.getSpans(r.fetching.Observe(ctx), &wire.GetSpans{Offset: uint64(off), Length: spanAhead})
 	if err != nil {
 		return nil, err
 	}
@@ -369,7 +369,7 @@ func (r *spanOwner) Invalidate(s *blockio.Span) {
 // refetch fetches the current location of a span's blocks.
 func (r *Reader) refetch(ctx context.Context, s *blockio.Span) (*blockio.Span, error) {
 	r.c.spans.remove(r.id)
-	spans, _, err := r.getSpans(ctx, s.Offset, 1)
+	spans, _, err := r.getSpans(ctx, &wire.GetSpans{Offset: uint64(s.Offset), Length: 1})
 	if err != nil {
 		return nil, err
 	}
@@ -382,14 +382,15 @@ func (r *Reader) refetch(ctx context.Context, s *blockio.Span) (*blockio.Span, e
 	return nil, eggs.E("client.GetSpans", eggs.Corrupt, "the span is gone")
 }
 
-// Spans fetches the spans of a finished file from off on, as many as one reply holds, and returns the file's size.
+// Spans fetches the spans of a file from off on, as many as one reply holds, and returns the file's size. It is for
+// maintenance: the file may be under construction.
 func (c *Client) Spans(ctx context.Context, id eggs.InodeID, off int64) ([]*blockio.Span, int64, error) {
-	return (&Reader{c: c, id: id}).getSpans(ctx, off, 0)
+	return (&Reader{c: c, id: id}).getSpans(ctx, &wire.GetSpans{Offset: uint64(off), Maintenance: true})
 }
 
-// getSpans fetches the spans that overlap [off, off+length), in order, and returns the file's size.
-func (r *Reader) getSpans(ctx context.Context, off, length int64) ([]*blockio.Span, int64, error) {
-	got, err := r.query(ctx, &wire.GetSpans{Offset: uint64(off), Length: uint64(length)})
+// getSpans fetches the spans of a query, in order, and returns the file's size.
+func (r *Reader) getSpans(ctx context.Context, q *wire.GetSpans) ([]*blockio.Span, int64, error) {
+	got, err := r.query(ctx, q)
 	if err != nil {
 		return nil, 0, err
 	}

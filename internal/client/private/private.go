@@ -45,8 +45,8 @@ type Maintenance interface {
 	ProbeBlock(ctx context.Context, cert *wire.Certificate) error
 	// ActorKeys returns the names of the keys whose actors the client may see. It fails if the cluster stores none.
 	ActorKeys(ctx context.Context) (map[uint64]string, error)
-	// ArchiveAbandoned makes a dead mount's checkpoint an unfinished version, and discards it. If its name can have
-	// no version, it reports false for as long as a deleted file would be retained. It needs the cluster key.
+	// ArchiveAbandoned copies a silent mount's checkpoint to an unfinished version. If its name can have no
+	// version, it reports false for as long as a deleted file would be retained. It needs the cluster key.
 	ArchiveAbandoned(ctx context.Context, f *wire.TransientFile, now eggs.Time) (done bool, err error)
 	// Cookie returns what gives the cluster key access to a file under construction.
 	Cookie(id eggs.InodeID) []byte

@@ -104,6 +104,9 @@ func (n *namer) describe(ctx context.Context, names []*wire.SurveyName) string {
 	if names[0].Past {
 		text += " (removed)"
 	}
+	if names[0].Unpublished {
+		text += " (unpublished)"
+	}
 	return text
 }
 

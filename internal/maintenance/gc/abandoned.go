@@ -10,8 +10,8 @@ import (
 	"eggsfs/wire"
 )
 
-// archiveAbandoned makes the checkpoints of dead mounts unfinished versions of their names. Those are repaired and
-// retained like deleted files.
+// archiveAbandoned makes the checkpoints of silent mounts unfinished versions of their names. Those are retained like
+// deleted files.
 func (g *Collector) archiveAbandoned(ctx context.Context, shard eggs.ShardID, files []*wire.TransientFile) error {
 	files = slices.DeleteFunc(files, func(f *wire.TransientFile) bool { return g.left.Pauses(eggs.InodeID(f.Id)) })
 	c, canArchive := g.c.(private.Client)
@@ -33,4 +33,19 @@ func (g *Collector) archiveAbandoned(ctx context.Context, shard eggs.ShardID, fi
 		err = errors.Join(err, failed)
 	}
 	return err
+}
+
+// discardLapsed ends the files that no longer wait for their writers, and reports whether it has ended any.
+func (g *Collector) discardLapsed(ctx context.Context, files []uint64, t *tally) (some bool) {
+	c, ok := g.c.(interface {
+		Discard(context.Context, eggs.InodeID) error
+	})
+	for i := 0; ok && i < len(files); i++ {
+		err := c.Discard(ctx, eggs.InodeID(files[i]))
+		if eggs.KindOf(err) != eggs.Expired { // another collector was faster
+			t.check(err)
+		}
+		some = some || err == nil
+	}
+	return some
 }

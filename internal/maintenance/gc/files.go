@@ -46,6 +46,9 @@ func (g *Collector) transients(
 			}
 			continue // their blocks are in transient files now
 		}
+		if g.discardLapsed(ctx, got.GetLapsed(), t) {
+			continue // they are due now
+		}
 		t.check(g.archiveAbandoned(ctx, shard, got.GetAbandoned()))
 		g.settleDeferred(ctx, shard, got.GetDeferredDisks(), t)
 		var small, large []eggs.InodeID

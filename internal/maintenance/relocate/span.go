@@ -58,13 +58,13 @@ func (p *pass) relocate(
 	return nil
 }
 
-// getSpan returns a span of blocks that a linked file holds, or nil if there is none.
+// getSpan returns a span of blocks that a file holds, or nil if there is none.
 func (p *pass) getSpan(ctx context.Context, file eggs.InodeID, offset uint64) (*wire.Span, error) {
-	q := &wire.GetSpans{File: uint64(file), Offset: offset, Length: 1, Own: true}
+	q := &wire.GetSpans{File: uint64(file), Offset: offset, Length: 1, Own: true, Maintenance: true}
 	a, err := p.cfg.Client.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(p.shard), Query: &wire.ShardQuery_GetSpans{GetSpans: q},
 	})
-	if kind := eggs.KindOf(err); kind == eggs.NotExist || kind == eggs.Permission { // gone, or not linked
+	if kind := eggs.KindOf(err); kind == eggs.NotExist || kind == eggs.Permission { // gone, or being destroyed
 		return nil, nil
 	}
 	if spans := a.GetGetSpans().GetSpans(); len(spans) > 0 && spans[0].Offset == offset && len(spans[0].Locations) > 0 {

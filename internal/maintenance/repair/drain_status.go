@@ -92,7 +92,7 @@ func spanOn(ctx context.Context, c client.Operator, on onDisk) (*client.BlockSpa
 // Remaining counts the files that have blocks on draining disks, by what the drain waits for.
 type Remaining struct {
 	Linked  int // repair has to move their blocks
-	Writing int // under construction: their blocks can be moved when they are closed
+	Writing int // under construction: a span can be moved once its writer has certified it
 	Expired int // deleted files and replaced blocks: the collector has to erase them
 }
 

@@ -91,6 +91,7 @@ func listSpans(ctx context.Context, c client.Operator, q *wire.GetSpans) iter.Se
 // getSpans returns the answer to a query, and its spans of blocks.
 func getSpans(ctx context.Context, c client.Operator, q *wire.GetSpans) (*wire.Spans, []*client.BlockSpan, error) {
 	id := eggs.InodeID(q.File)
+	q.Maintenance = true
 	ans, err := c.Query(ctx, &wire.ShardQuery{Shard: uint32(id.Shard()), Query: &wire.ShardQuery_GetSpans{GetSpans: q}})
 	if err != nil {
 		return nil, nil, err
@@ -99,8 +100,8 @@ func getSpans(ctx context.Context, c client.Operator, q *wire.GetSpans) (*wire.S
 	return ans.GetGetSpans(), spans, err
 }
 
-// fileGone reports whether an error of BlockSpans means that the file is deleted, under construction or being
-// destroyed.
+// fileGone reports whether an error of BlockSpans means that the file is deleted, or that maintenance does not cover
+// it: see package raftshard.
 func fileGone(err error) bool {
 	k := eggs.KindOf(err)
 	return k == eggs.NotExist || k == eggs.Permission

@@ -229,7 +229,7 @@ func (f *fileRepair) end(ctx context.Context) {
 		sc.left.Forget(f.fileInPass)
 	case kind == eggs.NotExist:
 		sc.reports.forget(f.file)
-	case kind == eggs.Permission: // the file is under construction, or being destroyed
+	case kind == eggs.Permission: // the file has no certified span, or is being destroyed
 		sc.transient.Failed(f.file)
 	default:
 		sc.count.failed.Add(1)

@@ -88,7 +88,7 @@ type Scheduler struct {
 
 	empty     *backoff.List[onDisk]       // shards that had no block on a leaving disk
 	left      *backoff.List[fileInPass]   // files that could not be repaired
-	transient *backoff.List[eggs.InodeID] // files that were under construction or being destroyed
+	transient *backoff.List[eggs.InodeID] // files that had no certified span, or were being destroyed
 	waiting   waitingShards
 	onDisks   diskCounts
 
@@ -241,8 +241,7 @@ func (sc *Scheduler) awaitRepair(ctx context.Context) error {
 	return nil
 }
 
-// eachSpan calls f for the spans of a file that begin from first to last. A file that is gone, under construction or
-// being destroyed is no error.
+// eachSpan calls f for the spans of a file that begin from first to last. It ignores the errors of fileGone.
 func (sc *Scheduler) eachSpan(
 	ctx context.Context, id eggs.InodeID, first, last int64, f func(*client.BlockSpan) error,
 ) error {

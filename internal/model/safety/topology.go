@@ -15,6 +15,8 @@ type Topology struct {
 	Down   []eggs.DiskID               // disks that no node serves and that may come back, sorted
 	Gone   []eggs.DiskID               // those that are retired, or absent although their node runs, sorted
 
+	Leaving map[eggs.DiskID]bool // disks that are draining, absent or retired
+
 	Domains map[eggs.NodeID]uint64 // see Place.Domain
 	Digest  uint64                 // of the places of all disks; 0: unknown
 }
@@ -24,6 +26,7 @@ type Topology struct {
 func NewTopology(facts *wire.Facts, routes *wire.Routes) Topology {
 	t := Topology{Nodes: make(map[eggs.DiskID]eggs.NodeID, len(facts.GetDisks()))}
 	t.Domains = make(map[eggs.NodeID]uint64, len(routes.GetNodes()))
+	t.Leaving = map[eggs.DiskID]bool{}
 	alive, served := map[uint64]bool{}, map[uint64]bool{}
 	for _, n := range routes.GetNodes() {
 		alive[n.Id] = n.Alive
@@ -39,6 +42,9 @@ func NewTopology(facts *wire.Facts, routes *wire.Routes) Topology {
 	for _, d := range facts.GetDisks() {
 		id := eggs.DiskID(d.Id)
 		t.Nodes[id] = eggs.NodeID(d.Node) // all nodes agree on the facts, also while a disk moves
+		if d.Draining || d.Absent || d.Retired {
+			t.Leaving[id] = true
+		}
 		switch {
 		case served[d.Id]:
 		case d.Retired, d.Replaced, d.Absent && alive[d.Node]:

@@ -44,6 +44,10 @@ var operationRows = []Operation{
 	{&wire.CdcRequest_RemoveNode{}, Fact, always, noOpFields, noNames, noOpSpace, noLimit, anyone},
 	{&wire.CdcRequest_PutCluster{}, Fact, always, noOpFields, noNames, noOpSpace, noLimit, anyone},
 	{&wire.CdcRequest_PutKey{}, Fact, byEntry(wire.KeyRolesVersion), keyFields, noNames, noOpSpace, noLimit, anyone},
+	{
+		&wire.CdcRequest_PutBackup{}, Fact, byLeader(wire.BackupTimesVersion), noOpFields,
+		noNames, noOpSpace, noLimit, anyone,
+	},
 	// A snapshot changes no name, but must follow the changes in any directory.
 	{
 		&wire.CdcRequest_MakeSnapshot{}, Catalog, byLeader(wire.SnapshotsVersion), noOpFields,

@@ -69,6 +69,7 @@ var shardRows = []Verb{
 	{&wire.Verb_CondemnSpan{}, always, never, noFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_RemoveSpan{}, always, never, removeSpanFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_SettleErases{}, since(wire.AbsentDiskVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_MarkArchived{}, since(wire.OpenFilesVersion), never, noFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_RemoveFile{}, always, never, noFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_RemoveDirectory{}, always, never, noFields, dir(verb.GetRemoveDirectory), noSpace, exempt, allowed},
 	{&wire.Verb_ReleaseDirectory{}, always, never, noFields, nothing, noSpace, exempt, allowed},

@@ -50,7 +50,7 @@ func (f *file) noteNamed(at dentry) {
 // send sends the rest of the content and closes the writer, which makes the file durable and gives it its name. io is
 // held.
 //
-// It replaces an expired writer once, if all bytes are still here. It always replaces one that was created for another
+// It replaces a lost writer once, if all bytes are still here. It always replaces one that was created for another
 // directory, since a writer is bound to its directory.
 func (f *file) send(next *client.Succession) (err error) {
 	if f.id == 0 || !f.isChangeable() { // otherwise the link names the version that must have the name
@@ -93,8 +93,7 @@ func (f *file) send(next *client.Succession) (err error) {
 			}
 		}
 		err := f.closeWriter(next)
-		lost := eggs.KindOf(err) == eggs.Expired || eggs.KindOf(err) == eggs.BadSession
-		if try > 0 || !lost || f.body.Streaming() {
+		if try > 0 || !isWriterLost(err) || f.body.Streaming() {
 			return err
 		}
 		if f.writer != old {

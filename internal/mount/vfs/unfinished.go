@@ -40,16 +40,40 @@ func (f *file) saveUnfinished() error {
 	if err := f.recoverName(); err != nil || !f.hasName() {
 		return err
 	}
+	var err error
+	if f.hasCheckpoint() {
+		err = f.writer.Save(f.fs.ctx) // it only asks whether the cluster still has the content
+	} else {
+		err = f.checkpoint()
+	}
+	if !isWriterLost(err) || f.body.Streaming() {
+		return err
+	}
+	f.synced = false
+	f.body.SetWriterStale(true)
 	return f.checkpoint()
+}
+
+// isWriterLost reports whether the cluster lacks what a writer has sent. Another one may succeed, if the bytes are
+// still here.
+func isWriterLost(err error) bool {
+	k := eggs.KindOf(err)
+	lacksBlocks := k == eggs.IO && !errors.Is(err, client.ErrUnreportedLoss)
+	return k == eggs.Expired || k == eggs.BadSession || lacksBlocks
+}
+
+// hasCheckpoint reports whether the writer has saved the present content. io is held.
+func (f *file) hasCheckpoint() bool {
+	return f.synced && f.writer != nil && f.writerFor.dir == f.info().at.dir
 }
 
 // checkpoint saves the content in the cluster. What is in memory stays there. When a program only appends, the writer
 // gets what is new. Otherwise another writer gets everything. io is held.
 func (f *file) checkpoint() error {
-	moved := f.writer != nil && f.writerFor.dir != f.info().at.dir
-	if f.synced && !moved && f.writer != nil {
+	if f.hasCheckpoint() {
 		return nil
 	}
+	moved := f.writer != nil && f.writerFor.dir != f.info().at.dir
 	if moved && f.body.Streaming() { // its bytes are in the shard of the directory in which it was created
 		if err := f.body.ToOverlay(); err != nil {
 			return err

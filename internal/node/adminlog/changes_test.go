@@ -22,14 +22,14 @@ var withoutEvents = map[string]string{
 	"Verb_": `OpenSession LeaseIds Construct AddInline InitiateSpan CertifySpan LinkFile Reserve Release Scrap SetAttr
 		Symlink Unlink Rename SetXattr Undelete AdoptSpan JoinFile OrderNames Register Unregister SetLocks LeaseBlocks
 		AddLeasedSpan EndBlockLease AddDeleteMarker ShareSpans CompleteFile AnchorFile AddLink DropLink ForgetLink
-		SettleErases
+		SettleErases MarkArchived
 		ResizeLink NoteReads MoveCharge RemoveSnapshotEdge CondemnSpan RemoveSpan RemoveFile RemoveDirectory SwapSpan
 		ReleaseDirectory LeaveDirectory ReportUsage UsageReported RecountUsage WidenSpan RewriteSpan MarkDamaged
 		AssessSpans CreateDirectory CreateEdge LockEdge UnlockEdge RemoveOwner RestoreOwner RemoveEdge MakeTransient
 		UncreateDirectory SetOwner LockDirectory UnlockDirectory DeleteVersion SetObjectLock BeginLink EndLink MakeStub
 		Retarget SettleStub RecordSearch RelocateSpan ReportStored GuardVolume PlaceLink CountLink RecheckLink ScanLinks`,
 	"CdcRequest_": `OpenSession RenameFile HardUnlink RenameDirectory ResurrectDirectory DeleteVersion SetObjectLock
-		LinkFile AnchorFile AddLink PutReplicas`,
+		LinkFile AnchorFile AddLink PutReplicas PutBackup`,
 }
 
 // TestChangesAreComplete: whoever adds a method, verb or operation must decide whether it is administrative.

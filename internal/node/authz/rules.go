@@ -31,7 +31,7 @@ var permissions = map[wire.Method]*rule{
 			"rename_directory resurrect_directory registrations delete_version set_object_lock " +
 			"make_snapshot remove_snapshot hold_snapshot actor",
 		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key confinement " +
-			"schedule_snapshots key put_mirror mirror_token",
+			"schedule_snapshots key put_mirror mirror_token put_backup",
 	}, nested{field: "mkdir", fields: fields(&wire.Mkdir{}, map[auth.Role]string{
 		auth.Client:   "dir name mode uid gid delegate xattrs",
 		auth.Operator: "volume new_volume",
@@ -41,7 +41,7 @@ var permissions = map[wire.Method]*rule{
 	})})},
 	wire.MethodCdcQuery: {minRole: auth.Reader, fields: fields(&wire.CdcQuery{}, map[auth.Role]string{
 		auth.Reader:   "get_facts get_parent cdc_stat list_volumes list_named_snapshots",
-		auth.Operator: "check list_keys confinement list_mirrors",
+		auth.Operator: "check list_keys confinement list_mirrors list_backups",
 	})},
 	wire.MethodWatchRoutes:   {minRole: auth.Reader},
 	wire.MethodNodeStatus:    {minRole: auth.Reader},
@@ -79,7 +79,7 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
 		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict delete_version " +
 		"set_object_lock begin_link end_link record_search relocate_span make_stub retarget settle_stub " +
-		"report_stored move_charge guard_volume count_link recheck_link scan_links settle_erases",
+		"report_stored move_charge guard_volume count_link recheck_link scan_links settle_erases mark_archived",
 }, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
 
 // spanRules leave it to operators to name the disks of a span.

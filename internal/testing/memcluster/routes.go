@@ -1,6 +1,8 @@
 package memcluster
 
 import (
+	"slices"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
@@ -69,7 +71,7 @@ func (w *World) Changed() <-chan struct{} {
 	return w.changed
 }
 
-// Topology returns the node of each disk, and the parity of the default policy.
+// Topology returns the node and the state of each disk, and the parity of the default policy.
 func (w *World) Topology() safety.Topology {
 	routes := &wire.Routes{Nodes: w.Routes().Nodes, Disks: w.Routes().Disks}
 	perDomain := make([]int, len(w.Nodes))
@@ -77,5 +79,15 @@ func (w *World) Topology() safety.Topology {
 		perDomain[d.Node.index]++
 	}
 	routes.SetDefaults(perDomain)
-	return safety.NewTopology(nil, routes)
+	t := safety.NewTopology(nil, routes)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for d, state := range w.states {
+		t.Leaving[d] = state != ""
+		if state == "absent" {
+			t.Gone = append(t.Gone, d)
+		}
+	}
+	slices.Sort(t.Gone)
+	return t
 }
