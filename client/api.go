@@ -122,6 +122,8 @@ type (
 	privateSetAttr = private.Hidden[private.SetAttr]
 	privateCreate  = private.Hidden[private.Create]
 	privateReplace = private.Hidden[private.Replace]
+	privateCut     = private.Hidden[private.Cut]
+	privateRestore = private.Hidden[private.Restore[Attr]]
 )
 
 // CreateOptions are the attributes of a new file or directory. Zero Mtime is now.

@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/cut"
+	"eggsfs/internal/client/private"
 	"eggsfs/wire"
 )
 
@@ -13,6 +14,8 @@ import (
 type Snapshot struct {
 	c   *Client
 	cut *cut.Cut
+	//lint:ignore U1000 private.Options reaches it
+	privateCut
 }
 
 // Cut is the old name of Snapshot.
@@ -36,6 +39,7 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 	if err != nil {
 		return nil, fail("Snapshot", 0, "", err)
 	}
+	private.Options(s).Shards = s.cut
 	return s, nil
 }
 

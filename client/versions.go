@@ -290,6 +290,13 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 			keep := retention.PolicyAt(p.Snapshot, former, v.To)
 			v.Until = max(keep.Until(v.To), v.ObjectLock.Until)
 			v.Last = keep.Counts(newer[i]) && !page.GetDir().GetReleased()
+			afterThin := i == 0 && !page.End // the edge before it is unknown
+			if i > 0 && edges[i-1].Name == e.Name {
+				afterThin = edges[i-1].Thin
+			}
+			if retention.IsThinnedOut(e, v.To, afterThin) {
+				v.Until, v.Last = v.To+eggs.Time(eggs.ThinAfter), false
+			}
 		}
 		all, ids = append(all, v), append(ids, v.Target)
 	}

@@ -149,5 +149,8 @@ func writeBackup(ctx context.Context, c *client.Client, name string, show func(f
 	if err == nil {
 		err = f.Finish(backupMode, true)
 	}
+	if err == nil {
+		err = source.Finish(ctx)
+	}
 	return t, err
 }

@@ -25,7 +25,7 @@ func (n *Node) openBackups() error {
 		return nil
 	}
 	s := id.BackupSchedule()
-	source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock.Now().Std() }}
+	source := backup.Online{Client: n.client, Node: n.id, Clock: func() time.Time { return n.clock.Now().Std() }}
 	b := backup.NewScheduler(s, source, id.ClusterID(), n.id, n.events.add)
 	b.Paced = !s.Fixed && s.Interval == DefaultBackupInterval // released nodes do not record Fixed
 	if s.Dir == "" {

@@ -39,6 +39,14 @@ type group struct {
 	index   uint64 // of the leader's view; 0 if the leader is too old to say
 	holders []*pin // the one to read from is first
 	awaited []*pin // followers that have not reported this group
+
+	first, last int64 // the group's time in the leader's view, and the latest in that of any holder
+}
+
+// view is the last entry of a state that a node has pinned.
+type view struct {
+	index uint64
+	time  int64
 }
 
 // pin is one HoldViews stream.
@@ -71,7 +79,7 @@ func (c *Cut) update(f func()) {
 
 // open starts a stream, and calls take under the lock for each view that it reports. answered gets one value: nil after
 // the first message, or the error that came in its place.
-func (c *Cut) open(p *pin, q *wire.HoldViews, answered chan<- error, take func(g *group, index uint64)) {
+func (c *Cut) open(p *pin, q *wire.HoldViews, answered chan<- error, take func(*group, view)) {
 	answer := func(err error) {
 		if answered != nil {
 			answered <- err
@@ -89,7 +97,7 @@ func (c *Cut) open(p *pin, q *wire.HoldViews, answered chan<- error, take func(g
 				p.id = held.Cut
 				for i, g := range held.Groups {
 					if slices.Contains(q.Groups, g) {
-						take(&c.groups[g], held.Indexes[i])
+						take(&c.groups[g], view{held.Indexes[i], held.Times[i]})
 					}
 				}
 			})
@@ -119,8 +127,9 @@ func (c *Cut) pinLeaders(ctx context.Context, groups []uint32, flushed bool) (le
 	answered := make(chan error, len(lead))
 	for node, groups := range lead {
 		p := &pin{node: node}
-		c.open(p, &wire.HoldViews{Groups: groups, Flushed: flushed}, answered, func(g *group, index uint64) {
-			g.index, g.holders = index, []*pin{p}
+		c.open(p, &wire.HoldViews{Groups: groups, Flushed: flushed}, answered, func(g *group, v view) {
+			g.index, g.holders = v.index, []*pin{p}
+			g.first, g.last = v.time, v.time
 		})
 	}
 	for range lead {
@@ -172,9 +181,10 @@ func (c *Cut) pinFollowers(ctx context.Context, facts *wire.Facts, patience time
 	c.mu.Unlock()
 	answered := make(chan error, len(pins))
 	for node, p := range pins {
-		c.open(p, requests[node], answered, func(g *group, index uint64) {
+		c.open(p, requests[node], answered, func(g *group, v view) {
 			g.awaited = slices.DeleteFunc(g.awaited, func(x *pin) bool { return x == p })
-			if index == g.index || index > g.index && c.sealed.IsZero() {
+			if v.index == g.index || v.index > g.index && c.sealed.IsZero() {
+				g.last = max(g.last, v.time)
 				g.holders = append(g.holders, p)
 			}
 		})
@@ -191,6 +201,16 @@ func (c *Cut) pinFollowers(ctx context.Context, facts *wire.Facts, patience time
 
 // seal ends the time in which a view of a later entry than the leader's belongs to the cut.
 func (c *Cut) seal() { c.update(func() { c.sealed = time.Now() }) }
+
+// Times returns when the cut has pinned each shard.
+func (c *Cut) Times() (all []*wire.BackupTime) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, g := range c.groups[:eggs.Shards] {
+		all = append(all, &wire.BackupTime{First: g.first, Last: g.last})
+	}
+	return all
+}
 
 // Holder returns the node from which to read a group, and the id of its views. It waits for followers that are behind.
 // Kind Stale: no node has the group's state any more.

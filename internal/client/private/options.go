@@ -7,7 +7,7 @@ type Hidden[T any] struct{ value T }
 
 func (h *Hidden[T]) options() *T { return &h.value }
 
-// Options points to the private options of a *client.CreateOptions, *client.SetAttr or *client.BlockSpan.
+// Options points to the private options of such an argument, for example a *client.CreateOptions.
 func Options[T any](argument interface{ options() *T }) *T { return argument.options() }
 
 // Create are the private options of client.CreateOptions.
@@ -46,6 +46,19 @@ type SetAttr struct {
 // Replace are the private options of a client.BlockSpan whose blocks are replaced.
 type Replace struct {
 	KeepHeadroom bool // the new blocks yield space to writers: see wire.PutBlock
+}
+
+// Cut is the private part of a client.Snapshot.
+type Cut struct {
+	Shards interface{ Times() []*wire.BackupTime }
+}
+
+// Restore are the private options of client.Restore. Attr is client.Attr.
+type Restore[Attr any] struct {
+	// IsLost tells the versions that are not to be restored. It may be nil.
+	IsLost func(path string, version *Attr) (bool, error)
+	// ReplaceLost restores the newest intact version of a file whose current one is lost.
+	ReplaceLost bool
 }
 
 // Arguments that a mount passes to the client, which builds the messages.

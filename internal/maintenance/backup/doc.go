@@ -14,6 +14,9 @@
 // a temporary file. When a node fails, the groups that it was sending are copied again from another replica. The backup
 // fails only if all replicas of a group have lost the snapshot before it was copied.
 //
+// A backup tells the coordinator when it has read each shard. The collector does not thin out the versions of that
+// moment while the backup is among the newest.
+//
 // # Automatic backups
 //
 // A Scheduler writes eggs-auto-CLUSTER-TIME.backup into a folder, reads it back, and only then prunes. It counts and

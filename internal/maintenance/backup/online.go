@@ -2,11 +2,13 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )
@@ -15,7 +17,8 @@ import (
 type Online struct {
 	Client *client.Client
 	Clock  func() time.Time
-	Temp   string // the directory for large groups that are not written yet; "": os.TempDir()
+	Temp   string      // the directory for large groups that are not written yet; "": os.TempDir()
+	Node   eggs.NodeID // that makes automatic backups; 0 for those of an operator
 
 	allow func() error // as in spill.Config
 }
@@ -48,9 +51,30 @@ func (o Online) Write(ctx context.Context, to io.Writer, temp spill.Config) erro
 	return err
 }
 
-// Write is Online.Copy with the system's clock and temporary directory.
+// Finish implements Source. It also follows Copy.
+func (o Online) Finish(ctx context.Context) error {
+	return o.record(ctx, &wire.PutBackup{Finished: true})
+}
+
+func (o Online) record(ctx context.Context, b *wire.PutBackup) error {
+	if !recordsBackups(o.Client.Routes()) {
+		return nil
+	}
+	b.Node = uint64(o.Node)
+	if _, err := o.Client.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutBackup{PutBackup: b}}); err != nil {
+		return &eggs.Error{Op: "backup.Write", Err: fmt.Errorf("recording the backup in the cluster: %w", err)}
+	}
+	return nil
+}
+
+// Write is Online.Copy and Finish with the system's clock and temporary directory.
 func Write(ctx context.Context, c *client.Client, to io.Writer, progress func(float64)) (Totals, error) {
-	return Online{Client: c, Clock: time.Now}.Copy(ctx, to, progress)
+	o := Online{Client: c, Clock: time.Now}
+	totals, err := o.Copy(ctx, to, progress)
+	if err != nil {
+		return totals, err
+	}
+	return totals, o.Finish(ctx)
 }
 
 // Copy writes a backup of the cluster as it is at one moment during the call. progress, which may be nil, gets the
@@ -61,6 +85,9 @@ func (o Online) Copy(ctx context.Context, to io.Writer, progress func(float64)) 
 		return Totals{}, err
 	}
 	defer snapshot.Close()
+	if err := o.record(ctx, &wire.PutBackup{Times: private.Options(snapshot).Shards.Times()}); err != nil {
+		return Totals{}, err
+	}
 	h, err := o.Header(ctx)
 	if err != nil {
 		return Totals{}, err

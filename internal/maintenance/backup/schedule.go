@@ -56,6 +56,8 @@ type Source interface {
 	Header(ctx context.Context) (Header, error)
 	// Write writes a backup, and keeps its temporary files as temp says.
 	Write(ctx context.Context, to io.Writer, temp spill.Config) error
+	// Finish tells the cluster that the backup is durable, so that it takes the place of an earlier one.
+	Finish(ctx context.Context) error
 }
 
 // Scheduler makes one node's automatic backups. It takes its state from the folder, so a restart does not shift the
@@ -225,7 +227,7 @@ func (s *Scheduler) write(ctx context.Context, disks []Disk, files []File) error
 		s.interval = max(s.schedule.Interval, pace.Round(time.Minute))
 		s.mu.Unlock()
 	}
-	return nil
+	return s.source.Finish(ctx)
 }
 
 // due reports whether the newest backup is too old, or would restore a key that was revoked or replaced since.

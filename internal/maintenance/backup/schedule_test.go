@@ -51,6 +51,8 @@ func (c *emptyCluster) Header(context.Context) (backup.Header, error) {
 	return backup.NewHeader(&wire.Facts{Cluster: uint64(c.id)}, c.keys, c.Now()), c.err
 }
 
+func (*emptyCluster) Finish(context.Context) error { return nil }
+
 func (c *emptyCluster) Write(ctx context.Context, to io.Writer, _ spill.Config) error {
 	if c.hang {
 		<-ctx.Done()

@@ -13,3 +13,7 @@ func placesLinks(f *wire.Facts) bool { return f.GetProtocol() >= wire.LinkPlaces
 // retainsVersions reports whether a mount can retain a version without copying it. In a cluster with an older protocol
 // nothing is thinned early.
 func retainsVersions(r *wire.Routes) bool { return r.GetProtocol() >= wire.SharingVersion }
+
+// recordsBackups reports whether the coordinator knows the newest backups. In a cluster with an older protocol,
+// thinning ignores them.
+func recordsBackups(r *wire.Routes) bool { return r.GetProtocol() >= wire.BackupTimesVersion }

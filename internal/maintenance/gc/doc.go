@@ -20,7 +20,7 @@
 //	a thin version              when the version before it is thin and was replaced in the same minute, and it was
 //	                            replaced at least 10 minutes ago (eggs.ThinTo and ThinAfter). When the
 //	                            policy keeps nothing, any thin version goes after these 10 minutes
-//	an interim version          like a thin one, unless it had the name at midnight (UTC). Writeback has made
+//	an interim version          like a thin one, unless it had the name at a full hour. Writeback has made
 //	                            it, and the same writer has replaced it. It never counts for KeepVersions
 //	the name of a removed       when the directory is there no more, and the above holds
 //	directory
@@ -29,7 +29,7 @@
 //	                            something that was deleted when it was
 //	a file without a name       when its deadline is past: at once if it lost its last version,
 //	                            2 h after the last change if it was never finished. A mount's checkpoint first
-//	                            becomes an unfinished version (abandoned.go)
+//	                            becomes an unfinished version, and goes with that (abandoned.go)
 //	a block lease               2 minutes after it was given; its unused blocks become a file without a name
 //
 // A removed directory inherits its policy from the directory that had it last, removed or not. No newer versions appear
@@ -38,7 +38,8 @@
 //
 // A version is thin if a change replaced it that began from it, so that whoever changed the file has seen it. Then the
 // version that the name had at each full minute stays, and the first one of a new name. Thin versions that are gone do
-// not count among the newer versions that KeepVersions asks for.
+// not count among the newer versions that KeepVersions asks for. Thinning spares the version that was current in each of
+// the newest backups (backups.go). Retention and purges don't.
 //
 // Otherwise the oldest versions of a name go first. A version that owns its file is removed in the step that makes the
 // file transient: by the shard itself, or by the coordinator (hard unlink) when the file lives in another shard.

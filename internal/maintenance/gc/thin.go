@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
 
@@ -14,14 +14,15 @@ import (
 // has the oldest edges of such a name only.
 const longName = page
 
-// interimTo is the interval per which one interim version is kept. A job makes thousands a day, and each can retain
-// blocks that the next one has sent again.
-const interimTo = eggs.Time(24 * time.Hour)
-
 // thinned remembers up to which minute long names have been thinned out, so that their later visits cost what is new.
 type thinned struct {
 	mu sync.Mutex
-	to map[nameOf]eggs.Time
+	to map[nameOf]thinnedTo
+}
+
+type thinnedTo struct {
+	minute  eggs.Time
+	backups []*wire.BackupTime // whose versions were spared
 }
 
 type nameOf struct {
@@ -29,17 +30,24 @@ type nameOf struct {
 	name string
 }
 
-func (t *thinned) get(n nameOf) eggs.Time {
+// get returns the minute at which to go on, given the present backups.
+func (t *thinned) get(n nameOf, backups []*wire.BackupTime) eggs.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.to[n]
+	minute := t.to[n].minute
+	for _, old := range t.to[n].backups {
+		if !slices.ContainsFunc(backups, func(b *wire.BackupTime) bool { return b.First == old.First }) {
+			minute = min(minute, eggs.Time(old.First-old.First%int64(eggs.ThinTo)))
+		}
+	}
+	return minute
 }
 
-func (t *thinned) set(n nameOf, to eggs.Time) {
+func (t *thinned) set(n nameOf, to thinnedTo) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.to == nil || len(t.to) >= maxTracked {
-		t.to = make(map[nameOf]eggs.Time)
+		t.to = make(map[nameOf]thinnedTo)
 	}
 	t.to[n] = to
 }
@@ -49,15 +57,15 @@ type thinning struct {
 	*history
 	replacedBy eggs.Time // versions that were replaced later are not due
 
-	minute eggs.Time // in which the last thin version that stays was replaced; -1: the last edge was not thin
-	to     eggs.Time // there is nothing left to do before this minute
-	done   bool      // none of the later edges is due
-	left   bool      // a named snapshot has kept one that is due
+	afterThin bool      // the last edge was thin
+	to        eggs.Time // there is nothing left to do before this minute
+	done      bool      // none of the later edges is due
+	left      bool      // a named snapshot has kept one that is due
 }
 
 // thin removes thin versions of a name, see the package's comment, and returns the edges that stay.
 func (h *history) thin(ctx context.Context, edges []*wire.SnapshotEdge) ([]*wire.SnapshotEdge, error) {
-	t := &thinning{history: h, minute: -1, replacedBy: h.now - eggs.Time(eggs.ThinAfter)}
+	t := &thinning{history: h, replacedBy: h.now - eggs.Time(eggs.ThinAfter)}
 	switch {
 	case h.g.only != nil || len(edges) == 0 || edges[0].Current:
 		return edges, nil
@@ -71,9 +79,16 @@ func (h *history) thin(ctx context.Context, edges []*wire.SnapshotEdge) ([]*wire
 
 // long thins out a name whose oldest edge is of that time, page by page.
 func (t *thinning) long(ctx context.Context, name nameOf, oldest eggs.Time) error {
+	backups, err := t.backups(ctx, t.dir.Shard())
+	if err != nil {
+		return err
+	}
 	before := t.unsure
 	t.unsure = false
-	since := max(oldest, t.g.thinned.get(name))
+	since := max(oldest, t.g.thinned.get(name, backups))
+	if spared := backupIn(backups, oldest, since); spared != nil {
+		t.awaitBackup(spared)
+	}
 	for end := false; !end && !t.done; {
 		edges, last, err := t.edgesSince(ctx, name.name, int64(since))
 		if err != nil {
@@ -90,7 +105,7 @@ func (t *thinning) long(ctx context.Context, name nameOf, oldest eggs.Time) erro
 		return err
 	}
 	if !t.unsure && !t.left { // all that was to go is gone
-		t.g.thinned.set(name, t.to)
+		t.g.thinned.set(name, thinnedTo{t.to, backups})
 	}
 	t.unsure = t.unsure || before
 	return nil
@@ -99,22 +114,14 @@ func (t *thinning) long(ctx context.Context, name nameOf, oldest eggs.Time) erro
 // remove removes thin versions among successive edges. It leaves the last one, as it does not know when that ended.
 func (t *thinning) remove(ctx context.Context, edges []*wire.SnapshotEdge) (stay []*wire.SnapshotEdge, err error) {
 	for i, e := range edges {
-		if !e.Thin { // the next version may be an unrelated file that was renamed to this name
-			t.minute = -1
-		}
 		if i == len(edges)-1 {
 			return append(stay, e), nil
 		}
 		ended := eggs.Time(edges[i+1].Time)
 		t.to = ended - ended%eggs.Time(eggs.ThinTo)
-		stays := !e.Thin || t.to != t.minute
-		if e.Interim {
-			stays = eggs.Time(e.Time)/interimTo != ended/interimTo
-		}
+		stays := !retention.IsThinnedOut(e, ended, t.afterThin)
+		t.afterThin = e.Thin
 		if stays || t.anchor.policyEndsIn(eggs.Time(e.Time), ended) {
-			if e.Thin {
-				t.minute = t.to
-			}
 			stay = append(stay, e)
 			continue
 		}
@@ -122,6 +129,15 @@ func (t *thinning) remove(ctx context.Context, edges []*wire.SnapshotEdge) (stay
 			t.mayGoAt(ended + eggs.Time(eggs.ThinAfter))
 			t.done = true
 			return append(stay, edges[i:]...), nil
+		}
+		backups, err := t.backups(ctx, t.dir.Shard())
+		if err != nil {
+			return nil, err
+		}
+		if spared := backupIn(backups, eggs.Time(e.Time), ended); spared != nil {
+			t.awaitBackup(spared)
+			stay = append(stay, e)
+			continue
 		}
 		retained, clearance, err := t.retained(ctx, e)
 		if err != nil {

@@ -182,7 +182,7 @@ func (h *history) thinEarly(ctx context.Context, edges []*wire.SnapshotEdge) err
 		if !edges[last].Current {
 			namedUntil = min(h.now, endOf(edges[last:]))
 		}
-		t := &thinning{history: h, minute: -1, replacedBy: namedUntil - eggs.Time(earlyAfter)}
+		t := &thinning{history: h, replacedBy: namedUntil - eggs.Time(earlyAfter)}
 		if _, err := t.remove(ctx, edges[:last+1]); err != nil {
 			return err
 		}

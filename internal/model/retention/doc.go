@@ -1,6 +1,6 @@
 // Package retention has the rules of named snapshots that the coordinator, the collector and clients share: which
 // snapshots retain a record, and when a schedule is due. It also has the former policies of a file with hard links,
-// and the policy of versioned buckets. It changes nothing.
+// the policy of versioned buckets, and the rule of thinning. It changes nothing.
 //
 // A shard reports the presences of a record: the directories that it was in at pinned epochs. A snapshot retains the
 // record if, at the snapshot's epoch, one of those directories was its root or below its root. Directories have

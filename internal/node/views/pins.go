@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
 
@@ -47,8 +48,16 @@ type viewPin struct {
 type takenView struct {
 	group  uint32
 	index  uint64
+	time   eggs.Time // of a shard
 	ok     bool
 	behind bool // the replica did not have the entry when it was asked
+}
+
+func (t takenView) addTo(held *wire.Held) *wire.Held {
+	held.Groups = append(held.Groups, t.group)
+	held.Indexes = append(held.Indexes, t.index)
+	held.Times = append(held.Times, int64(t.time))
+	return held
 }
 
 // Hold keeps the state of groups until the caller ends the stream; see wire.HoldViews.
@@ -80,7 +89,7 @@ func (s *Server) Hold(ctx context.Context, body []byte, _ *wire.Hello, send func
 		select {
 		case t := <-taken:
 			if t.ok {
-				err = send(&wire.Held{Cut: id, Groups: []uint32{t.group}, Indexes: []uint64{t.index}})
+				err = send(t.addTo(&wire.Held{Cut: id}))
 			}
 		case <-tick.C:
 			err = pinExpired(time.Since(began), s.cfg.ShortOfSpace())
@@ -138,6 +147,9 @@ func (s *Server) takeViews(pin *viewPin, q *wire.HoldViews, taken chan<- takenVi
 		pin.users.Go(func() {
 			if v, err := take(i, g); err == nil {
 				t.index, t.ok = statestore.IndexOf(v), true
+				if id < eggs.Shards {
+					t.time = raftshard.TimeOf(v)
+				}
 				s.pins.mu.Lock()
 				pin.views[eggs.GroupID(id)] = v
 				s.pins.mu.Unlock()
@@ -159,7 +171,7 @@ func (p *viewPin) firstAnswer(taken <-chan takenView, expected expectedViews) *w
 		select {
 		case t := <-taken:
 			if t.ok {
-				answer.Groups, answer.Indexes = append(answer.Groups, t.group), append(answer.Indexes, t.index)
+				t.addTo(answer)
 			}
 			if !t.behind {
 				expected.prompt--
