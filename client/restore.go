@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 )
 
 // Restore holds the options of Client.Restore.
@@ -20,6 +21,9 @@ type Restore struct {
 
 	// Each is called for each entry that was restored, and with an error for each that was not.
 	Each func(path string, v Version, err error)
+
+	//lint:ignore U1000 private.Options reaches it
+	privateRestore
 }
 
 // restorer is one call of Restore.
@@ -153,11 +157,21 @@ func (r *restorer) descend(ctx context.Context, here string, dir eggs.InodeID, l
 			return 0, false, Version{}, err
 		}
 	}
-	versions, err := r.c.versionsSince(ctx, dir, name, r.At)
+	since := r.At
+	if private.Options(r).ReplaceLost {
+		since = 1 // a database may have more lost versions than one page
+	}
+	versions, err := r.c.versionsSince(ctx, dir, name, since)
 	if err != nil {
 		return 0, false, Version{}, err
 	}
 	v, ok := r.choose(versions)
+	if ok && last {
+		if v, err = r.avoidLost(here, versions, v); err != nil {
+			r.report(here, v, err)
+			return 0, false, v, err
+		}
+	}
 	switch {
 	case !ok:
 		return 0, false, v, eggs.E("", eggs.NotExist, "no such version of it is kept")
@@ -357,6 +371,11 @@ func (r *restorer) restoreBelow(ctx context.Context, dir eggs.InodeID, at string
 		if err != nil || !gone {
 			return err
 		}
+		here := path.Join(at, v.Name)
+		if v, err = r.avoidLost(here, edges, v); err != nil {
+			r.report(here, v, err)
+			return fatal(err)
+		}
 		return restore(v, r.Replace && !v.Shared)
 	}
 	err := r.c.Past(ctx, dir, visit)
@@ -436,6 +455,9 @@ func (r *restorer) missing(ctx context.Context, dir eggs.InodeID, versions []Ver
 
 // fatal returns err if it would affect other names too, and otherwise nil.
 func fatal(err error) error {
+	if errors.Is(err, errVersionLost) || errors.Is(err, errAllLost) {
+		return nil
+	}
 	switch eggs.KindOf(err) {
 	case eggs.NotExist, eggs.Exist, eggs.Conflict, eggs.Locked, eggs.IsDir, eggs.NotDir, eggs.Invalid, eggs.ReadOnly:
 		return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/display"
 	"eggsfs/internal/model/fileattr"
 )
@@ -23,6 +25,8 @@ type undeleted struct {
 	Size       int64  `json:"size"`
 	Unfinished bool   `json:"unfinished,omitempty"` // it was never published
 	Error      string `json:"error,omitempty"`      // why it was not restored
+
+	AsOf *time.Time `json:"as_of,omitempty"` // when it was published, if a newer version is lost
 }
 
 func undeleteCommand(o *options) *cobra.Command {
@@ -45,6 +49,10 @@ retained, including temporary files. To undo "rm -r", give a time just before it
 The data of a killed program, or of a failed write or close, counts as an unfinished version.
 To restore a different version, take its time from 'eggs snapshots'.
 ` + timeHelp + `
+A version that the cluster knows to be lost is never restored: without --at, the newest intact
+one is. --lost replaces each lost file at or below PATH by its newest intact version, as is
+needed after the restore of an old backup.
+
 To restore from a named snapshot, use 'eggs snapshot restore'.
 
 Restored paths are printed to standard output, and failures to standard error.
@@ -58,6 +66,12 @@ Restored paths are printed to standard output, and failures to standard error.
 				return usageError{errors.New("undelete: --as is for one PATH")}
 			}
 			r.At = at.time
+			if private.Options(&r).ReplaceLost {
+				if err := refuseFlags(cmd, "with --lost", "at", "as"); err != nil {
+					return err
+				}
+				r.Replace = true
+			}
 			return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 				return o.undelete(ctx, c, paths, r)
 			})(cmd, paths)
@@ -69,10 +83,15 @@ Restored paths are printed to standard output, and failures to standard error.
 	f.BoolVarP(&r.Recursive, "recursive", "r", false, "operate recursively")
 	f.BoolVar(&r.Replace, "replace", false, "replace existing files, which become old versions")
 	f.BoolVarP(&r.DryRun, "dry-run", "n", false, "print what would be restored, and change nothing")
+	f.BoolVar(&private.Options(&r).ReplaceLost, "lost", false, "replace lost files by their newest intact versions")
 	return o.withUnfinished(cmd)
 }
 
 func (o *options) undelete(ctx context.Context, c *client.Client, paths []string, r client.Restore) error {
+	lost, paths, err := avoidLostVersions(ctx, c, paths, &r)
+	if err != nil {
+		return err
+	}
 	all := []undeleted{}
 	var failed []error
 	restored := 0
@@ -89,6 +108,10 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 			err = nameTakenAdvice(p, v.Target, r, err)
 			u.Error = userMessage(err)
 			failed = append(failed, err)
+		}
+		if err == nil && lost.skipped == p {
+			u.AsOf = new(v.From.Std().UTC())
+			o.say("%s: newer content is lost; this version is of %s", quoted(p), formatChangeTime(u.AsOf))
 		}
 		if o.json() {
 			all = append(all, u)

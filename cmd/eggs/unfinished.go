@@ -49,7 +49,7 @@ func (o *options) withUnfinished(cmd *cobra.Command) *cobra.Command {
 		if !*unfinished {
 			return run(cmd, paths)
 		}
-		if err := refuseFlags(cmd, "with --unfinished", "recursive", "at"); err != nil {
+		if err := refuseFlags(cmd, "with --unfinished", "recursive", "at", "lost"); err != nil {
 			return err
 		}
 		if as, _ := cmd.Flags().GetString("as"); as != "" && eggs.CheckName(as) != nil {

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"testing"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
+)
+
+// After a restore from a backup, undelete replaced a lost version by another lost one.
+func TestUndeleteAvoidsLostVersions(t *testing.T) {
+	ctx, o := t.Context(), &options{quiet: true, output: "json"}
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 3, Disks: 2}, memcluster.Policy(time.Hour, 0))
+	intact := map[string]eggs.InodeID{}
+	for _, name := range []string{"named", "below", "hopeless"} {
+		if name != "hopeless" {
+			intact[name] = memcluster.Put(t, c, eggs.Root, name, 50_000)
+		}
+		for _, known := range []bool{false, true} {
+			w.LoseContent(c, memcluster.Put(t, c, eggs.Root, name, 50_000), known)
+		}
+		require.NoError(t, c.Unlink(ctx, eggs.Root, name, 0))
+	}
+	versions, err := c.Versions(ctx, eggs.Root, "named")
+	require.NoError(t, err)
+	for _, x := range []struct {
+		path string
+		r    client.Restore
+		want int
+	}{
+		{"/named", client.Restore{At: versions[2].From}, exitFailure},
+		{"/named", client.Restore{}, exitOK},
+		{"/", client.Restore{Recursive: true}, exitPartly},
+	} {
+		if got := report(o.undelete(ctx, c, []string{x.path}, x.r)); got != x.want {
+			t.Errorf("undelete %s %+v: exit code %d, want %d", x.path, x.r, got, x.want)
+		}
+	}
+	intact["current"] = memcluster.Put(t, c, eggs.Root, "current", 50_000)
+	w.LoseContent(c, memcluster.Put(t, c, eggs.Root, "current", 50_000), true)
+	w.Shard(eggs.Root.Shard()).TakeBad()
+	r := client.Restore{Replace: true}
+	private.Options(&r).ReplaceLost = true
+	for range 2 {
+		require.NoError(t, o.undelete(ctx, c, []string{"/"}, r))
+	}
+	for _, name := range []string{"named", "below", "hopeless", "current"} {
+		if e, _ := c.Lookup(ctx, eggs.Root, name); e.Target != intact[name] {
+			t.Errorf("%s is %v, want %v", name, e.Target, intact[name])
+		}
+	}
+}
