@@ -42,7 +42,8 @@
 //
 // A session ends an hour after its last request, with its leases and its reservations. A file under construction
 // expires two hours after its last change, and from then on only the collector changes it. A mount's checkpoint
-// expires only when the collector has archived it (checkpoint.go). All these times are the group's.
+// is then archived as an unfinished version, and since version 26 waits for its writer while that exists
+// (checkpoint.go). All these times are the group's.
 //
 // The last span of a file is CLEAN, DIRTY (it has blocks, and no proof yet that they are written) or CONDEMNED (its
 // blocks are being erased). A CONDEMNED span can only be removed. The mark H of an erase certificate is the lowest
@@ -169,11 +170,14 @@
 // # Safety
 //
 // Each span is stored with its risks, as package safety defines them (apply_safety.go). A file with such spans has a
-// record that counts them, and the shard has totals of linked files by risks (apply_risks.go). All of that changes in
+// record that counts them, and the shard has totals of covered files by risks (apply_risks.go). All of that changes in
 // the entry that changes the span. The risks depend on the node of each disk, which the leader writes into entries.
 // When a disk with blocks gets a new node, and for spans from before version 7, AssessSpans classifies all spans in
 // steps; until then the counts say that they are incomplete. CountSafety adds what outages and damage mean, and reads
 // only the files that they affect (query_safety.go).
+//
+// Since version 26 counts and swaps also cover the certified spans of files under construction (coverage.go,
+// docs/adr/0075), and a request that saves or links lost ones is refused (prepare_lost.go).
 //
 // Since version 10 a span that is narrow or has several blocks in one failure domain is also indexed by its
 // safety.Shape (apply_shapes.go). The same steps of AssessSpans keep that index right.

@@ -54,8 +54,8 @@ import (
 //	'A'                         nothing: all spans are classified; or file offset of the next one to classify. Without
 //	                            the key that is the first span
 //	'k' file                    RiskRecord, if one of its spans has a risk
-//	'T' risks(1)                files bytes: the total of linked files with exactly these safety.Risks
-//	'i' class(1) file           nothing: a linked file is in this class of ListUnsafe
+//	'T' risks(1)                files bytes: the total of covered files with exactly these safety.Risks
+//	'i' class(1) file           nothing: a covered file is in this class of ListUnsafe
 //	'y' shape(4) file offset    nothing: the span has this safety.Shape, which is not 0. This and the next since
 //	                            version 10
 //	'Y' shape(4)                the number of such spans

@@ -1,4 +1,4 @@
-// Package blockswap gives a span of a linked file new blocks, in two commits of its shard:
+// Package blockswap gives a span of a file new blocks, in two commits of its shard:
 //
 //  1. Construct and InitiateSpan make a scratch file with a span for the new blocks.
 //  2. When those are durable, CertifySpan and a verb of the caller exchange them with the old ones.
