@@ -924,6 +924,7 @@ func _(x *client.SnapshotInterval, value func() client.SnapshotInterval) {
 	compares(x)
 	is[func(ctx context.Context, volume eggs.InodeID, f func(*wire.InodeChanges) error) error](value().Changes)
 	is[func() *client.Client](value().Client)
+	is[func(ctx context.Context, volume eggs.InodeID, f func(*wire.InodeChanges) error) error](value().LaterChanges)
 }
 
 func _(x *client.SnapshotOptions, value func() client.SnapshotOptions) {
@@ -2795,6 +2796,29 @@ func _(x *wire.CheckBlock, value func() wire.CheckBlock) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.CheckRecord, value func() wire.CheckRecord) {
+	is[*uint64](&x.Sequence)
+	is[*[]*wire.Problem](&x.Findings)
+	is[*int64](&x.Completed)
+	is[*int64](&x.Scheduled)
+	is[*bool](&x.Running)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() int64](x.GetCompleted)
+	is[func() []*wire.Problem](x.GetFindings)
+	is[func() bool](x.GetRunning)
+	is[func() int64](x.GetScheduled)
+	is[func() uint64](x.GetSequence)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.CheckShard, value func() wire.CheckShard) {
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -2977,11 +3001,13 @@ func _(x *wire.Construct, value func() wire.Construct) {
 	is[*string](&x.Name)
 	is[*int64](&x.Atime)
 	is[*int64](&x.LifeNs)
+	is[*bool](&x.Keep)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetAtime)
 	is[func() uint64](x.GetDir)
 	is[func() uint32](x.GetGid)
 	is[func() uint64](x.GetId)
+	is[func() bool](x.GetKeep)
 	is[func() int64](x.GetLifeNs)
 	is[func() uint32](x.GetMode)
 	is[func() int64](x.GetMtime)
@@ -3262,14 +3288,22 @@ func _(x *wire.DiskFact, value func() wire.DiskFact) {
 	is[*string](&x.Why)
 	is[*string](&x.Path)
 	is[*string](&x.Drive)
+	is[*bool](&x.Absent)
+	is[*int64](&x.OfflineNs)
+	is[*bool](&x.Replaced)
+	is[*bool](&x.AutoDrain)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetAbsent)
+	is[func() bool](x.GetAutoDrain)
 	is[func() uint32](x.GetClass)
 	is[func() bool](x.GetDraining)
 	is[func() string](x.GetDrive)
 	is[func() uint64](x.GetId)
 	is[func() bool](x.GetNoWrite)
 	is[func() uint64](x.GetNode)
+	is[func() int64](x.GetOfflineNs)
 	is[func() string](x.GetPath)
+	is[func() bool](x.GetReplaced)
 	is[func() bool](x.GetRetired)
 	is[func() int64](x.GetRetiredAt)
 	is[func() int64](x.GetSilentSince)
@@ -3324,14 +3358,20 @@ func _(x *wire.DiskStatus, value func() wire.DiskStatus) {
 	is[*bool](&x.Seeks)
 	is[*int64](&x.HungNs)
 	is[*string](&x.Drive)
+	is[*uint64](&x.Headroom)
+	is[*bool](&x.Corrupting)
+	is[*int64](&x.CallNs)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetBlocks)
+	is[func() int64](x.GetCallNs)
 	is[func() uint64](x.GetCapacity)
 	is[func() uint32](x.GetClass)
+	is[func() bool](x.GetCorrupting)
 	is[func() string](x.GetDevice)
 	is[func() string](x.GetDrive)
 	is[func() string](x.GetError)
 	is[func() uint64](x.GetFree)
+	is[func() uint64](x.GetHeadroom)
 	is[func() int64](x.GetHungNs)
 	is[func() uint64](x.GetId)
 	is[func() bool](x.GetLostBlocks)
@@ -3808,6 +3848,7 @@ func _(x *wire.Facts, value func() wire.Facts) {
 	is[*int64](&x.Policies)
 	is[*bool](&x.NoRebalance)
 	is[*int64](&x.ReadsSince)
+	is[*[]*wire.SnapshotRemoval](&x.Removals)
 	is[func() eggs.SpanPolicy](x.DefaultSpans)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetCluster)
@@ -3818,6 +3859,7 @@ func _(x *wire.Facts, value func() wire.Facts) {
 	is[func() int64](x.GetPolicies)
 	is[func() uint32](x.GetProtocol)
 	is[func() int64](x.GetReadsSince)
+	is[func() []*wire.SnapshotRemoval](x.GetRemovals)
 	is[func() uint32](x.GetReplicas)
 	is[func() int64](x.GetRetireAfterNs)
 	is[func() uint64](x.GetVersion)
@@ -4799,6 +4841,27 @@ func _(x *wire.LeaveDirectory, value func() wire.LeaveDirectory) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.LeftOnDisk, value func() wire.LeftOnDisk) {
+	is[*uint64](&x.Disk)
+	is[*uint64](&x.Files)
+	is[*uint64](&x.Blocks)
+	is[*uint32](&x.Shards)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetBlocks)
+	is[func() uint64](x.GetDisk)
+	is[func() uint64](x.GetFiles)
+	is[func() uint32](x.GetShards)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Lineage, value func() wire.Lineage) {
 	is[*[]uint64](&x.Ancestors)
 	is[*[]string](&x.Addresses)
@@ -4868,10 +4931,14 @@ func _(x *wire.LinkFile, value func() wire.LinkFile) {
 	is[*int64](&x.DirTime)
 	is[**wire.LinkLease](&x.Lease)
 	is[**wire.FileAttrs](&x.Base)
+	is[*bool](&x.Interim)
+	is[*bool](&x.Continues)
+	is[*bool](&x.Truncates)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetArchive)
 	is[func() bool](x.GetAssumesFree)
 	is[func() *wire.FileAttrs](x.GetBase)
+	is[func() bool](x.GetContinues)
 	is[func() []byte](x.GetCookie)
 	is[func() int64](x.GetCtime)
 	is[func() uint64](x.GetDir)
@@ -4880,6 +4947,7 @@ func _(x *wire.LinkFile, value func() wire.LinkFile) {
 	is[func() uint64](x.GetFollows)
 	is[func() int64](x.GetFreeSince)
 	is[func() bool](x.GetIfAbsent)
+	is[func() bool](x.GetInterim)
 	is[func() bool](x.GetKeepReserved)
 	is[func() *wire.LinkLease](x.GetLease)
 	is[func() string](x.GetName)
@@ -4887,6 +4955,7 @@ func _(x *wire.LinkFile, value func() wire.LinkFile) {
 	is[func() int64](x.GetOrigin)
 	is[func() uint64](x.GetReplaces)
 	is[func() uint64](x.GetSize)
+	is[func() bool](x.GetTruncates)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -5059,11 +5128,13 @@ func _(x *wire.ListDirs, value func() wire.ListDirs) {
 	is[*uint32](&x.Limit)
 	is[*bool](&x.Due)
 	is[*int64](&x.LeftBefore)
+	is[*[]uint64](&x.Volumes)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAfter)
 	is[func() bool](x.GetDue)
 	is[func() int64](x.GetLeftBefore)
 	is[func() uint32](x.GetLimit)
+	is[func() []uint64](x.GetVolumes)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -5115,6 +5186,23 @@ func _(x *wire.ListLinks, value func() wire.ListLinks) {
 	is[func() uint64](x.GetAfter)
 	is[func() uint64](x.GetAnchor)
 	is[func() uint32](x.GetLimit)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListLost, value func() wire.ListLost) {
+	is[*[]uint64](&x.Gone)
+	is[*[]byte](&x.Cursor)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetCursor)
+	is[func() []uint64](x.GetGone)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -5357,8 +5445,10 @@ func _(x *wire.LoadReport, value func() wire.LoadReport) {
 	is[*int64](&x.IntervalNs)
 	is[*[]*wire.LoadRow](&x.Rows)
 	is[*uint64](&x.Sequence)
+	is[*[]*wire.RefusedWrites](&x.Refused)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetIntervalNs)
+	is[func() []*wire.RefusedWrites](x.GetRefused)
 	is[func() []*wire.LoadRow](x.GetRows)
 	is[func() uint64](x.GetSequence)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -5553,6 +5643,29 @@ func _(x *wire.Lookup, value func() wire.Lookup) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.LostFiles, value func() wire.LostFiles) {
+	is[*[]uint64](&x.Files)
+	is[*[]uint64](&x.Dirs)
+	is[*uint64](&x.Shared)
+	is[*bool](&x.Unconfirmed)
+	is[*[]byte](&x.Cursor)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetCursor)
+	is[func() []uint64](x.GetDirs)
+	is[func() []uint64](x.GetFiles)
+	is[func() uint64](x.GetShared)
+	is[func() bool](x.GetUnconfirmed)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.MakeSnapshot, value func() wire.MakeSnapshot) {
 	is[*uint64](&x.Root)
 	is[*string](&x.Name)
@@ -5721,6 +5834,8 @@ func _(x *wire.Mirror, value func() wire.Mirror) {
 	is[*int64](&x.BaseTime)
 	is[*uint64](&x.BaseEpoch)
 	is[*bool](&x.Resync)
+	is[*string](&x.FullWalk)
+	is[*bool](&x.LackedSpace)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetBase)
 	is[func() uint64](x.GetBaseEpoch)
@@ -5728,6 +5843,8 @@ func _(x *wire.Mirror, value func() wire.Mirror) {
 	is[func() string](x.GetError)
 	is[func() []string](x.GetFailed)
 	is[func() int64](x.GetFinished)
+	is[func() string](x.GetFullWalk)
+	is[func() bool](x.GetLackedSpace)
 	is[func() int64](x.GetMaxLagNs)
 	is[func() bool](x.GetResync)
 	is[func() string](x.GetRound)
@@ -6118,11 +6235,16 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[**wire.MirrorSummary](&x.Mirrors)
 	is[*[]string](&x.Notes)
 	is[*bool](&x.DataStalled)
+	is[*[]*wire.Problem](&x.Warnings)
+	is[**wire.CheckRecord](&x.Check)
+	is[*[]*wire.RefusedWrites](&x.Refused)
+	is[*[]*wire.LeftOnDisk](&x.Left)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetAddress)
 	is[func() uint64](x.GetAnchors)
 	is[func() *wire.BackupStatus](x.GetBackup)
 	is[func() *wire.CdcStatAnswer](x.GetCdc)
+	is[func() *wire.CheckRecord](x.GetCheck)
 	is[func() uint64](x.GetCluster)
 	is[func() float64](x.GetCpuSeconds)
 	is[func() bool](x.GetDataStalled)
@@ -6135,6 +6257,7 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[func() string](x.GetHost)
 	is[func() string](x.GetHttp)
 	is[func() uint64](x.GetId)
+	is[func() []*wire.LeftOnDisk](x.GetLeft)
 	is[func() *wire.Lineage](x.GetLineage)
 	is[func() []*wire.MemberStatus](x.GetMembers)
 	is[func() bool](x.GetMembersOmitted)
@@ -6147,11 +6270,13 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[func() []*wire.Problem](x.GetProblems)
 	is[func() bool](x.GetReady)
 	is[func() *wire.RebalanceStatus](x.GetRebalance)
+	is[func() []*wire.RefusedWrites](x.GetRefused)
 	is[func() *wire.Safety](x.GetSafety)
 	is[func() *wire.SnapshotSummary](x.GetSnapshots)
 	is[func() int64](x.GetStarted)
 	is[func() string](x.GetVersion)
 	is[func() *wire.VolumeList](x.GetVolumes)
+	is[func() []*wire.Problem](x.GetWarnings)
 	is[func() *wire.Work](x.GetWork)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -6476,8 +6601,10 @@ func _(x *wire.Proof, value func() wire.Proof) {
 
 func _(x *wire.PutBlock, value func() wire.PutBlock) {
 	is[**wire.Certificate](&x.Certificate)
+	is[*bool](&x.KeepHeadroom)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.Certificate](x.GetCertificate)
+	is[func() bool](x.GetKeepHeadroom)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -6511,11 +6638,13 @@ func _(x *wire.PutCluster, value func() wire.PutCluster) {
 	is[*int64](&x.Policies)
 	is[**wire.Lineage](&x.Lineage)
 	is[*wire.PutCluster_Rebalance](&x.Rebalance)
+	is[*[]*wire.SnapshotRemoval](&x.Removals)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetId)
 	is[func() *wire.Lineage](x.GetLineage)
 	is[func() int64](x.GetPolicies)
 	is[func() wire.PutCluster_Rebalance](x.GetRebalance)
+	is[func() []*wire.SnapshotRemoval](x.GetRemovals)
 	is[func() uint32](x.GetReplicas)
 	is[func() int64](x.GetRetireAfterNs)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -6870,6 +6999,27 @@ func _(x *wire.RecountUsage, value func() wire.RecountUsage) {
 	is[*uint64](&x.Dir)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.RefusedWrites, value func() wire.RefusedWrites) {
+	is[*uint64](&x.Dir)
+	is[*string](&x.Program)
+	is[*uint64](&x.Count)
+	is[*[]byte](&x.Path)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetCount)
+	is[func() uint64](x.GetDir)
+	is[func() []byte](x.GetPath)
+	is[func() string](x.GetProgram)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -7247,7 +7397,9 @@ func _(x *wire.RemoveSpan, value func() wire.RemoveSpan) {
 	is[*uint64](&x.File)
 	is[*uint64](&x.Offset)
 	is[*[]*wire.Proof](&x.Proofs)
+	is[*bool](&x.DeferUnproven)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetDeferUnproven)
 	is[func() uint64](x.GetFile)
 	is[func() uint64](x.GetOffset)
 	is[func() []*wire.Proof](x.GetProofs)
@@ -7409,10 +7561,12 @@ func _(x *wire.ReplaceBlocks, value func() wire.ReplaceBlocks) {
 	is[*[]uint64](&x.Avoid)
 	is[*bool](&x.Repair)
 	is[*bool](&x.Widen)
+	is[*bool](&x.KeepHeadroom)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []uint64](x.GetAvoid)
 	is[func() []uint64](x.GetDisks)
 	is[func() uint64](x.GetFile)
+	is[func() bool](x.GetKeepHeadroom)
 	is[func() uint64](x.GetOffset)
 	is[func() []uint64](x.GetOld)
 	is[func() []uint32](x.GetPositions)
@@ -7865,11 +8019,13 @@ func _(x *wire.RouteDisk, value func() wire.RouteDisk) {
 	is[*bool](&x.Writable)
 	is[*string](&x.Domain)
 	is[*bool](&x.Seeks)
+	is[*uint64](&x.Headroom)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetCapacity)
 	is[func() uint32](x.GetClass)
 	is[func() string](x.GetDomain)
 	is[func() uint64](x.GetFree)
+	is[func() uint64](x.GetHeadroom)
 	is[func() uint64](x.GetId)
 	is[func() uint64](x.GetNode)
 	is[func() bool](x.GetSeeks)
@@ -7920,6 +8076,7 @@ func _(x *wire.Routes, value func() wire.Routes) {
 	is[*uint32](&x.Protocol)
 	is[*[]byte](&x.Layout)
 	is[**wire.RoutesDelta](&x.Delta)
+	is[*[]byte](&x.LowSpace)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetCluster)
 	is[func() *wire.SpanPolicy](x.GetDefaultSpans)
@@ -7928,6 +8085,7 @@ func _(x *wire.Routes, value func() wire.Routes) {
 	is[func() string](x.GetKey)
 	is[func() []byte](x.GetLayout)
 	is[func() []uint64](x.GetLeaders)
+	is[func() []byte](x.GetLowSpace)
 	is[func() uint32](x.GetMemberDisks)
 	is[func() uint32](x.GetMemberDomains)
 	is[func() []*wire.RouteNode](x.GetNodes)
@@ -8151,6 +8309,8 @@ func _(x *wire.SetAttr, value func() wire.SetAttr) {
 	is[*int64](&x.Atime)
 	is[*int64](&x.Ctime)
 	is[**wire.IfCurrent](&x.IfCurrent)
+	is[*string](&x.KeepAs)
+	is[*uint64](&x.MovedTo)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetAtime)
 	is[func() []byte](x.GetCookie)
@@ -8158,7 +8318,9 @@ func _(x *wire.SetAttr, value func() wire.SetAttr) {
 	is[func() uint32](x.GetGid)
 	is[func() uint64](x.GetId)
 	is[func() *wire.IfCurrent](x.GetIfCurrent)
+	is[func() string](x.GetKeepAs)
 	is[func() uint32](x.GetMode)
+	is[func() uint64](x.GetMovedTo)
 	is[func() int64](x.GetMtime)
 	is[func() uint32](x.GetSet)
 	is[func() uint32](x.GetUid)
@@ -8282,6 +8444,25 @@ func _(x *wire.SetXattr, value func() wire.SetXattr) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.SettleErases, value func() wire.SettleErases) {
+	is[*uint64](&x.Disk)
+	is[*[]*wire.Proof](&x.Proofs)
+	is[*uint64](&x.After)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAfter)
+	is[func() uint64](x.GetDisk)
+	is[func() []*wire.Proof](x.GetProofs)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.SettleStub, value func() wire.SettleStub) {
 	is[*uint64](&x.Stub)
 	is[*uint64](&x.Anchor)
@@ -8322,6 +8503,7 @@ func _(x *wire.ShardAnswer, value func() wire.ShardAnswer) {
 	is[func() *wire.Dirs](x.GetListDirs)
 	is[func() *wire.Files](x.GetListFiles)
 	is[func() *wire.Links](x.GetListLinks)
+	is[func() *wire.LostFiles](x.GetListLost)
 	is[func() *wire.NamelessUses](x.GetListNameless)
 	is[func() *wire.NarrowSpans](x.GetListNarrow)
 	is[func() *wire.Registrations](x.GetListRegistrations)
@@ -8439,6 +8621,14 @@ func _(x *wire.ShardAnswer_ListFiles, value func() wire.ShardAnswer_ListFiles) {
 
 func _(x *wire.ShardAnswer_ListLinks, value func() wire.ShardAnswer_ListLinks) {
 	is[**wire.Links](&x.ListLinks)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardAnswer_ListLost, value func() wire.ShardAnswer_ListLost) {
+	is[**wire.LostFiles](&x.ListLost)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -8630,6 +8820,7 @@ func _(x *wire.ShardQuery, value func() wire.ShardQuery) {
 	is[func() *wire.ListDirs](x.GetListDirs)
 	is[func() *wire.ListFiles](x.GetListFiles)
 	is[func() *wire.ListLinks](x.GetListLinks)
+	is[func() *wire.ListLost](x.GetListLost)
 	is[func() *wire.ListNameless](x.GetListNameless)
 	is[func() *wire.ListNarrow](x.GetListNarrow)
 	is[func() *wire.ListRegistrations](x.GetListRegistrations)
@@ -8749,6 +8940,14 @@ func _(x *wire.ShardQuery_ListFiles, value func() wire.ShardQuery_ListFiles) {
 
 func _(x *wire.ShardQuery_ListLinks, value func() wire.ShardQuery_ListLinks) {
 	is[**wire.ListLinks](&x.ListLinks)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardQuery_ListLost, value func() wire.ShardQuery_ListLost) {
+	is[**wire.ListLost](&x.ListLost)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -9073,11 +9272,13 @@ func _(x *wire.SnapshotEdge, value func() wire.SnapshotEdge) {
 	is[*[]*wire.Presence](&x.Presences)
 	is[*string](&x.RenamedTo)
 	is[**wire.Actor](&x.Actor)
+	is[*bool](&x.Interim)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.Actor](x.GetActor)
 	is[func() uint64](x.GetAnchor)
 	is[func() bool](x.GetCurrent)
 	is[func() bool](x.GetHidden)
+	is[func() bool](x.GetInterim)
 	is[func() string](x.GetName)
 	is[func() *wire.ObjectLock](x.GetObjectLock)
 	is[func() int64](x.GetOrigin)
@@ -9133,6 +9334,23 @@ func _(x *wire.SnapshotPolicy, value func() wire.SnapshotPolicy) {
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetKeepForNs)
 	is[func() uint32](x.GetKeepVersions)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.SnapshotRemoval, value func() wire.SnapshotRemoval) {
+	is[*uint64](&x.Volume)
+	is[*int64](&x.Time)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() int64](x.GetTime)
+	is[func() uint64](x.GetVolume)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -9787,8 +10005,12 @@ func _(x *wire.TransientFiles, value func() wire.TransientFiles) {
 	is[*bool](&x.End)
 	is[*[]uint64](&x.BlockLeases)
 	is[*[]*wire.EndedLink](&x.EndedLinks)
+	is[*[]uint64](&x.DeferredDisks)
+	is[*[]*wire.TransientFile](&x.Abandoned)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.TransientFile](x.GetAbandoned)
 	is[func() []uint64](x.GetBlockLeases)
+	is[func() []uint64](x.GetDeferredDisks)
 	is[func() bool](x.GetEnd)
 	is[func() []*wire.EndedLink](x.GetEndedLinks)
 	is[func() []*wire.TransientFile](x.GetFiles)
@@ -10045,6 +10267,7 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.SetOwner](x.GetSetOwner)
 	is[func() *wire.SetPolicy](x.GetSetPolicy)
 	is[func() *wire.SetXattr](x.GetSetXattr)
+	is[func() *wire.SettleErases](x.GetSettleErases)
 	is[func() *wire.SettleStub](x.GetSettleStub)
 	is[func() *wire.ShareSpans](x.GetShareSpans)
 	is[func() *wire.SwapSpan](x.GetSwapSpan)
@@ -10605,6 +10828,14 @@ func _(x *wire.Verb_SetXattr, value func() wire.Verb_SetXattr) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_SettleErases, value func() wire.Verb_SettleErases) {
+	is[**wire.SettleErases](&x.SettleErases)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_SettleStub, value func() wire.Verb_SettleStub) {
 	is[**wire.SettleStub](&x.SettleStub)
 	compares(x)
@@ -11154,6 +11385,7 @@ var constants = []constant{
 	{"wire.ALPNGossip", wire.ALPNGossip, string("eggs-gossip/1")},
 	{"wire.ALPNRPC", wire.ALPNRPC, string("eggs-rpc/1")},
 	{"wire.ALPNRaft", wire.ALPNRaft, string("eggs-raft/1")},
+	{"wire.AbsentDiskVersion", wire.AbsentDiskVersion, int(23)},
 	{"wire.AccessChangeVersion", wire.AccessChangeVersion, int(19)},
 	{"wire.ActorVersion", wire.ActorVersion, int(22)},
 	{"wire.AddDiskVersion", wire.AddDiskVersion, int(7)},
@@ -11201,6 +11433,7 @@ var constants = []constant{
 	{"wire.LoadVersion", wire.LoadVersion, int(22)},
 	{"wire.LockFilesVersion", wire.LockFilesVersion, int(13)},
 	{"wire.LockUserVersion", wire.LockUserVersion, int(22)},
+	{"wire.ManyFilesVersion", wire.ManyFilesVersion, int(25)},
 	{"wire.MaxBlockFrame", wire.MaxBlockFrame, int(65536)},
 	{"wire.MaxBody", wire.MaxBody, int(16777216)},
 	{"wire.MaxHello", wire.MaxHello, int(4096)},
@@ -11232,6 +11465,7 @@ var constants = []constant{
 	{"wire.MethodNotice", wire.MethodNotice, wire.Method(25)},
 	{"wire.MethodPing", wire.MethodPing, wire.Method(9)},
 	{"wire.MethodQuiet", wire.MethodQuiet, wire.Method(10)},
+	{"wire.MethodRecordCheck", wire.MethodRecordCheck, wire.Method(26)},
 	{"wire.MethodRenewKey", wire.MethodRenewKey, wire.Method(19)},
 	{"wire.MethodReplaceBlocks", wire.MethodReplaceBlocks, wire.Method(23)},
 	{"wire.MethodReportLoad", wire.MethodReportLoad, wire.Method(24)},
@@ -11314,4 +11548,5 @@ var constants = []constant{
 	{"wire.WriteMode_WRITE_MODE_READ", wire.WriteMode_WRITE_MODE_READ, wire.WriteMode(1)},
 	{"wire.WriteMode_WRITE_MODE_REPLACE", wire.WriteMode_WRITE_MODE_REPLACE, wire.WriteMode(4)},
 	{"wire.WriteMode_WRITE_MODE_WRITE", wire.WriteMode_WRITE_MODE_WRITE, wire.WriteMode(2)},
+	{"wire.WritebackVersion", wire.WritebackVersion, int(24)},
 }
