@@ -10,8 +10,9 @@ import (
 // The coordinator remembers when the newest backups have read each shard. Each costs one version of every file that was
 // being changed, since the collector does not thin that out.
 const (
-	// finishedBackups is how many are remembered of each node, and of operators. So the one before the newest is whole.
-	finishedBackups = 2
+	// backupsEach is how many finished ones are remembered of each node, and of operators, and how many running ones.
+	// So the one before the newest is whole too.
+	backupsEach = 2
 	// maxBackups bounds all that are remembered, at 6 KiB each. It is enough for four nodes and the operators.
 	maxBackups = 15
 )
@@ -25,30 +26,46 @@ func loadBackups(r statestore.Reader) []*wire.PutBackup {
 // putBackup records the start or the end of a backup. Attempts that fail displace only each other.
 func (a *applier) putBackup(op *wire.PutBackup) {
 	all := loadBackups(a.tx)
-	count := func(match func(*wire.PutBackup) bool) int {
-		return len(all) - len(slices.DeleteFunc(slices.Clone(all), match))
-	}
-	dropOldest := func(match func(*wire.PutBackup) bool) {
-		if i := slices.IndexFunc(all, match); i >= 0 {
-			all = slices.Delete(all, i, i+1)
-		}
-	}
-	own := func(b *wire.PutBackup) bool { return b.Node == op.Node }
-	running := func(b *wire.PutBackup) bool { return own(b) && !b.Finished }
+	running := func(b *wire.PutBackup) bool { return b.Node == op.Node && b.Id == op.Id && !b.Finished }
 	if !op.Finished {
-		dropOldest(running)
-		all = append(all, op)
+		all = append(slices.DeleteFunc(all, running), op)
 	} else if i := slices.IndexFunc(all, running); i >= 0 {
 		all[i].Finished = true
-		if count(own) > finishedBackups {
-			dropOldest(own)
-		}
 	}
-	if len(all) > maxBackups { // an operator's backups are rarer, and stay
-		unfinished := count(func(b *wire.PutBackup) bool { return !b.Finished })
-		dropOldest(func(b *wire.PutBackup) bool { return b.Node != 0 && b.Finished == (unfinished <= maxBackups/2) })
+	if i := surplusBackup(all); i >= 0 {
+		all = slices.Delete(all, i, i+1)
 	}
 	store(a.tx, keyBackups, &wire.Backups{Backups: all})
+}
+
+// surplusBackup returns the index of the backup to forget, or -1.
+func surplusBackup(all []*wire.PutBackup) int {
+	superseded, running := -1, 0
+	for i, b := range slices.Backward(all) {
+		newer := 0
+		for _, later := range all[i+1:] {
+			if later.Node == b.Node && later.Finished == b.Finished {
+				newer++
+			}
+		}
+		switch {
+		case newer == backupsEach:
+			return i
+		case !b.Finished:
+			running++
+		case newer > 0:
+			superseded = i
+		}
+	}
+	switch {
+	case len(all) <= maxBackups:
+		return -1
+	case running > maxBackups/2:
+		return slices.IndexFunc(all, func(b *wire.PutBackup) bool { return !b.Finished })
+	case superseded >= 0:
+		return superseded
+	}
+	return slices.IndexFunc(all, func(b *wire.PutBackup) bool { return b.Finished && b.Node != 0 }) // others are rarer
 }
 
 func listBackups(r statestore.Reader, shard uint32) (times []*wire.BackupTime) {

@@ -2015,6 +2015,7 @@ type PutBackup struct {
 	Node          uint64                 `protobuf:"fixed64,1,opt,name=node,proto3" json:"node,omitempty"` // that makes it; 0: an operator
 	Times         []*BackupTime          `protobuf:"bytes,2,rep,name=times,proto3" json:"times,omitempty"` // by shard
 	Finished      bool                   `protobuf:"varint,3,opt,name=finished,proto3" json:"finished,omitempty"`
+	Id            uint64                 `protobuf:"fixed64,4,opt,name=id,proto3" json:"id,omitempty"` // tells concurrent backups of operators apart
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2068,6 +2069,13 @@ func (x *PutBackup) GetFinished() bool {
 		return x.Finished
 	}
 	return false
+}
+
+func (x *PutBackup) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
 }
 
 // BackupTime is when a backup has read a shard, in that group's time. Its replicas may have pinned different entries.
@@ -3857,11 +3865,12 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\tancestors\x18\x01 \x03(\x06R\tancestors\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x14\n" +
 	"\x05disks\x18\x03 \x03(\x06R\x05disks\x12\x14\n" +
-	"\x05drill\x18\x04 \x01(\bR\x05drill\"h\n" +
+	"\x05drill\x18\x04 \x01(\bR\x05drill\"x\n" +
 	"\tPutBackup\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x06R\x04node\x12+\n" +
 	"\x05times\x18\x02 \x03(\v2\x15.eggs.wire.BackupTimeR\x05times\x12\x1a\n" +
-	"\bfinished\x18\x03 \x01(\bR\bfinished\"6\n" +
+	"\bfinished\x18\x03 \x01(\bR\bfinished\x12\x0e\n" +
+	"\x02id\x18\x04 \x01(\x06R\x02id\"6\n" +
 	"\n" +
 	"BackupTime\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x12\n" +

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"time"
@@ -141,7 +142,7 @@ func writeBackup(ctx context.Context, c *client.Client, name string, show func(f
 		return backup.Totals{}, err
 	}
 	defer f.Drop()
-	source := backup.Online{Client: c, Clock: time.Now, Temp: f.Dir()}
+	source := backup.Online{Client: c, Clock: time.Now, Temp: f.Dir(), ID: rand.Uint64()}
 	t, err := source.Copy(ctx, f, show)
 	if err == nil {
 		err = backup.CheckReplace(name, cluster) // the file may have appeared meanwhile

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"time"
 
 	"eggsfs/client"
@@ -19,6 +20,7 @@ type Online struct {
 	Clock  func() time.Time
 	Temp   string      // the directory for large groups that are not written yet; "": os.TempDir()
 	Node   eggs.NodeID // that makes automatic backups; 0 for those of an operator
+	ID     uint64      // random for a backup of an operator, since those may overlap
 
 	allow func() error // as in spill.Config
 }
@@ -60,7 +62,7 @@ func (o Online) record(ctx context.Context, b *wire.PutBackup) error {
 	if !recordsBackups(o.Client.Routes()) {
 		return nil
 	}
-	b.Node = uint64(o.Node)
+	b.Node, b.Id = uint64(o.Node), o.ID
 	if _, err := o.Client.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutBackup{PutBackup: b}}); err != nil {
 		return &eggs.Error{Op: "backup.Write", Err: fmt.Errorf("recording the backup in the cluster: %w", err)}
 	}
@@ -69,7 +71,7 @@ func (o Online) record(ctx context.Context, b *wire.PutBackup) error {
 
 // Write is Online.Copy and Finish with the system's clock and temporary directory.
 func Write(ctx context.Context, c *client.Client, to io.Writer, progress func(float64)) (Totals, error) {
-	o := Online{Client: c, Clock: time.Now}
+	o := Online{Client: c, Clock: time.Now, ID: rand.Uint64()}
 	totals, err := o.Copy(ctx, to, progress)
 	if err != nil {
 		return totals, err

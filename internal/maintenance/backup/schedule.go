@@ -79,6 +79,8 @@ type Scheduler struct {
 	event    func(level, text string)
 	retry    time.Duration // the pause after the next failure
 
+	unrecorded bool // see finish
+
 	mu       sync.Mutex
 	started  time.Time     // since when backups can be made, by the monotonic clock
 	dir      string        // of the newest backup, or else of the next; "" while there is no disk
@@ -159,6 +161,9 @@ func (s *Scheduler) round(ctx context.Context) error {
 	if err != nil || len(disks) == 0 {
 		return err
 	}
+	if err := s.finish(ctx); err != nil {
+		return err
+	}
 	place, _ := s.Turn()
 	hasTurn := time.Since(s.started) >= time.Duration(place/pacedNodes)*turnTime%(s.interval/3)
 	if hasTurn && (len(files) == 0 || s.due(ctx, files[len(files)-1].Header)) {
@@ -227,7 +232,17 @@ func (s *Scheduler) write(ctx context.Context, disks []Disk, files []File) error
 		s.interval = max(s.schedule.Interval, pace.Round(time.Minute))
 		s.mu.Unlock()
 	}
-	return s.source.Finish(ctx)
+	s.unrecorded = true
+	return s.finish(ctx)
+}
+
+// finish calls Source.Finish for the newest backup, unless that has succeeded.
+func (s *Scheduler) finish(ctx context.Context) (err error) {
+	if s.unrecorded {
+		err = s.source.Finish(ctx)
+		s.unrecorded = err != nil
+	}
+	return err
 }
 
 // due reports whether the newest backup is too old, or would restore a key that was revoked or replaced since.
