@@ -16,6 +16,8 @@ import (
 type checkpoint struct {
 	keep private.Keep
 	sent checkpointLabel
+
+	sawLoss bool // the shard has once found some of the bytes lost
 }
 
 // checkpointLabel is the name and the permissions with which a checkpoint is restored.
@@ -43,11 +45,13 @@ func (f *transientFile) construct() *wire.Verb {
 
 // markCheckpoint follows a Save. It sends the label if that has changed. The caller owns the file.
 //
-// The shard refuses the requests of a Save if earlier bytes are lost. So an idle one, which had nothing to send, asks.
+// That request fails if saved bytes are lost. It is also sent for that alone, if the Save has met such a refusal, or
+// was idle and has sent nothing.
 func (f *transientFile) markCheckpoint(ctx context.Context, idle bool) error {
 	f.mu.Lock()
 	c, l := &f.content.checkpoint, f.label()
 	set := &wire.SetAttr{Id: uint64(f.id), Cookie: f.cookie}
+	inDoubt := idle || c.sawLoss
 	f.mu.Unlock()
 	switch {
 	case set.Cookie == nil:
@@ -55,14 +59,23 @@ func (f *transientFile) markCheckpoint(ctx context.Context, idle bool) error {
 	case c.keep != private.KeepNothing && c.sent != l:
 		set.KeepAs = l.name
 		set.Set, set.Mode, set.Uid, set.Gid = setMode|setUID|setGID, l.mode, l.uid, l.gid
-	case !idle || !f.c.coversOpenFiles():
+	case !inDoubt || !f.c.coversOpenFiles():
 		return nil
 	}
 	_, err := f.request(ctx, func() []*wire.Verb { return []*wire.Verb{setAttrVerb(set)} })
 	if err == nil {
 		c.sent = l
+	} else if eggs.KindOf(err) == eggs.IO {
+		return private.ErrContentLost
 	}
 	return err
+}
+
+// despiteLoss repeats verbs that the shard has taken for a Save of lost content, and refused. The disks may return, so
+// the writer goes on, and only Save and Close fail. mu is held.
+func (f *transientFile) despiteLoss(verbs []*wire.Verb) []*wire.Verb {
+	f.content.checkpoint.sawLoss = true
+	return append(verbs, f.touchVerb())
 }
 
 func (p privateMethods) ArchiveAbandoned(ctx context.Context, f *wire.TransientFile, now eggs.Time) (bool, error) {

@@ -59,10 +59,11 @@ func (w *writer) beginKeepAlive(now time.Time) bool {
 	}
 	waited := w.waiting
 	w.waiting = nil
-	if n := len(w.content.unattached); n > 0 && w.err == nil && w.content.unattached[n-1].finished() {
+	if n := len(w.content.unattached); n > 0 && w.err == nil && w.content.unattached[n-1].finished() &&
+		w.c.coversOpenFiles() {
 		w.waiting = w.content.unattached[n-1]
 	}
-	idle := waited != nil && waited == w.waiting && w.c.coversOpenFiles()
+	idle := waited != nil && waited == w.waiting
 	w.keeping = idle || now.Sub(w.keptAlive) > keepAliveAfter
 	if w.keeping {
 		w.keptAlive = now
@@ -76,12 +77,10 @@ func (w *writer) keepAlive() {
 	ctx, cancel := w.c.limit(progress.Isolate(w.ctx))
 	defer cancel()
 	_, err := w.request(ctx, func() []*wire.Verb {
-		if w.cookie == nil {
+		if w.cookie == nil || w.waiting != nil { // the attach keeps the file
 			return nil // an empty request keeps the session
 		}
-		return []*wire.Verb{setAttrVerb(&wire.SetAttr{
-			Id: uint64(w.id), Cookie: w.cookie, Set: setMode, Mode: w.attrs.ModeWithoutACL(),
-		})}
+		return []*wire.Verb{w.touchVerb()}
 	})
 	if err != nil {
 		w.c.log.Warn("an open file may expire", "file", w.ID(), "err", err)
@@ -97,4 +96,9 @@ func (w *writer) keepAlive() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.keeping = false
+}
+
+// touchVerb extends the file's deadline. mu is held.
+func (f *transientFile) touchVerb() *wire.Verb {
+	return setAttrVerb(&wire.SetAttr{Id: f.fileRef(), Cookie: f.cookie, Set: setMode, Mode: f.attrs.ModeWithoutACL()})
 }

@@ -108,13 +108,9 @@ func (f *transientFile) request(ctx context.Context, verbs func() []*wire.Verb) 
 func (f *transientFile) requestFor(ctx context.Context, op *pendingOp, verbs func() []*wire.Verb) (
 	*wire.ShardReply, error,
 ) {
-	appended := false // by an attempt whose answer was lost
 	for try := 0; ; try++ {
 		f.mu.Lock()
 		ch, v := shardChange{shard: f.shard, session: f.sess, pending: op}, verbs()
-		if appended {
-			v = slices.DeleteFunc(v, appendsContent)
-		}
 		if len(v) > 0 && v[len(v)-1].GetLinkFile() != nil {
 			ch.claim = f.reservation()
 		}
@@ -125,12 +121,21 @@ func (f *transientFile) requestFor(ctx context.Context, op *pendingOp, verbs fun
 			f.idMaybeUsed = true
 			f.mu.Unlock()
 		}
-		if !errors.Is(err, eggs.BadSession) || try == 2 || op != nil {
+		if reply != nil && eggs.KindOf(err) == eggs.IO && len(v) > 0 && appendsContent(v[len(v)-1]) {
+			verbs = func() []*wire.Verb { return f.despiteLoss(v) }
+			continue
+		}
+		if !errors.Is(err, eggs.BadSession) || try >= 2 || op != nil {
 			return reply, f.asExpired(err)
 		}
 		if eggs.KindOf(err) == eggs.Indeterminate {
-			if appended, err = f.findOutcome(ctx, v, err); err != nil {
+			appended, err := f.findOutcome(ctx, v, err)
+			if err != nil {
 				return nil, err
+			}
+			if appended {
+				rest := slices.DeleteFunc(v, appendsContent)
+				verbs = func() []*wire.Verb { return rest }
 			}
 		}
 		if err := f.renew(ctx); err != nil {

@@ -37,17 +37,14 @@ func avoidLostVersions(ctx context.Context, c *client.Client, roots []string, r 
 }
 
 func (l *lostVersions) isLost(ctx context.Context, p string, version *client.Attr) (bool, error) {
-	check := l.checker.Check
-	if l.skipped == p { // older versions may have the same fate, which nobody has noticed yet
-		check = l.checker.Probe
+	err := l.checker.Check(ctx, version)
+	if err == nil && l.skipped == p { // older versions may have the same fate, which nobody has noticed yet
+		err = l.checker.Probe(ctx, version)
 	}
-	err := check(ctx, version)
 	switch {
 	case errors.Is(err, loss.ErrLost):
 		l.skipped = p
 		return true, nil
-	case errors.Is(err, loss.ErrUnavailable):
-		return false, nil
 	case errors.Is(err, eggs.NotExist), errors.Is(err, eggs.Permission): // it was collected, which the restore reports
 		return false, nil
 	}

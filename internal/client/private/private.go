@@ -54,6 +54,9 @@ type Maintenance interface {
 	DefaultPolicies() eggs.Policies
 }
 
+// ErrContentLost is the error of a Save that has stored its new bytes, while earlier ones are lost.
+var ErrContentLost error = eggs.E("", eggs.IO, "a part of what was written is lost: too few of its blocks are left")
+
 // MaintenanceOf returns these methods of a *client.Client.
 func MaintenanceOf(c Client) Maintenance { return c.methods().(Maintenance) }
 

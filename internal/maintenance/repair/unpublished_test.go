@@ -188,3 +188,22 @@ func TestWriterLearnsOfLoss(t *testing.T) {
 		}
 	}
 }
+
+// An unplugged enclosure must not end a writer, or cost it what it writes meanwhile.
+func TestWriterOutlastsAbsentDisks(t *testing.T) {
+	w, c := newLargeWorld(t)
+	f := newOpenFile(t, c)
+	disks := disksOfSpan(spansOf(t, c, f.ID())[0])[:3]
+	for _, state := range []string{"absent", ""} {
+		for _, d := range disks {
+			w.SetDisk(bg, c, d, state)
+		}
+		f.add(200_000)
+		require.NoError(t, f.Flush())
+		f.add(10)
+		if err := f.Save(bg); (err == nil) != (state == "") {
+			t.Fatalf("Save with the disks in state %q: %v", state, err)
+		}
+	}
+	f.finish(w, c)
+}

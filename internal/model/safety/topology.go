@@ -15,7 +15,7 @@ type Topology struct {
 	Down   []eggs.DiskID               // disks that no node serves and that may come back, sorted
 	Gone   []eggs.DiskID               // those that are retired, or absent although their node runs, sorted
 
-	Leaving map[eggs.DiskID]bool // disks that are draining, absent or retired
+	Leaving map[eggs.DiskID]bool // disks that are draining, replaced or retired
 
 	Domains map[eggs.NodeID]uint64 // see Place.Domain
 	Digest  uint64                 // of the places of all disks; 0: unknown
@@ -42,7 +42,7 @@ func NewTopology(facts *wire.Facts, routes *wire.Routes) Topology {
 	for _, d := range facts.GetDisks() {
 		id := eggs.DiskID(d.Id)
 		t.Nodes[id] = eggs.NodeID(d.Node) // all nodes agree on the facts, also while a disk moves
-		if d.Draining || d.Absent || d.Retired {
+		if d.Draining || d.Replaced || d.Retired {
 			t.Leaving[id] = true
 		}
 		switch {

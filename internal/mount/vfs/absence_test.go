@@ -201,6 +201,8 @@ func TestLostCheckpoint(t *testing.T) {
 					check("close", h.Flush(Caller{}, 0))
 					if size < spool.MinMemory {
 						m.hasNumbered("f", size)
+					} else if v, err := m.other.Versions(m.ctx, eggs.Root, "f"); len(v) != 1 || v[0].Attr.Size != size {
+						t.Errorf("what is left was not archived: %+v, %v", v, err)
 					}
 				})
 			}

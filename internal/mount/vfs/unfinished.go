@@ -176,5 +176,8 @@ func (f *file) saveIn(w Writer) error {
 			return err
 		}
 	}
-	return w.Save(f.fs.ctx)
+	if err := w.Save(f.fs.ctx); !errors.Is(err, private.ErrContentLost) { // the missing disks may return
+		return err
+	}
+	return nil
 }

@@ -83,7 +83,7 @@ func (w *World) Topology() safety.Topology {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for d, state := range w.states {
-		t.Leaving[d] = state != ""
+		t.Leaving[d] = state == "draining" || state == "retired"
 		if state == "absent" {
 			t.Gone = append(t.Gone, d)
 		}
