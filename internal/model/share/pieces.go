@@ -31,7 +31,16 @@ type sourceExtents struct {
 // PlanPieces plans a version of size bytes for w. The pieces are in order and disjoint. It ignores a source that has
 // failed, is gone or is in another shard: the caller may still have its bytes.
 func PlanPieces(w Writer, pieces []Piece, size int64) (*PiecePlan, error) {
-	p := &PiecePlan{pieces: Longest(pieces, maxParts), sources: map[eggs.InodeID]sourceExtents{}}
+	return planPieces(w, Longest(pieces, maxParts), size, plan)
+}
+
+// PlanSeries is PlanPieces for a file whose next versions will change the same many places, or the bytes after them.
+func PlanSeries(w Writer, pieces []Piece, size int64) (*PiecePlan, error) {
+	return planPieces(w, seriesRanges(pieces), size, planSeries)
+}
+
+func planPieces(w Writer, pieces []Piece, size int64, plan func([]Extent, []Range, int64) Plan) (*PiecePlan, error) {
+	p := &PiecePlan{pieces: pieces, sources: map[eggs.InodeID]sourceExtents{}}
 	var extents []Extent
 	var unchanged []Range
 	for _, piece := range p.pieces {
@@ -50,7 +59,7 @@ func PlanPieces(w Writer, pieces []Piece, size int64) (*PiecePlan, error) {
 	}
 	if slices.ContainsFunc(p.pieces, func(x Piece) bool { return x.Fresh }) { // mergeTail would send it again
 		p.Cuts = cutsOf(extents, unchanged)
-		p.Extents = limitParts(dropSparseHolders(extents, size), size)
+		p.Extents = limitParts(dropSparseHolders(extents, size, smallRest(size)), size, maxParts)
 	} else {
 		p.Plan = plan(extents, unchanged, size)
 	}

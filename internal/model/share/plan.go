@@ -33,7 +33,7 @@ const (
 // one. Each costs two writes of the shard for every version.
 const maxParts = 512
 
-// Scattered is the number of separate changes above which a version costs far more than their size.
+// Scattered is the number of separate changes above which a version may cost far more than their size.
 const Scattered = 64
 
 // Worthwhile reports whether a version in a directory should share spans of its predecessor, of which it keeps up to
@@ -60,11 +60,16 @@ func PlanVersion(w Writer, src *Source, unchanged []Range, size int64) (Plan, er
 
 // Longest returns the n longest of some ranges, which are and stay in order.
 func Longest[R interface{ bounds() Range }](all []R, n int) []R {
+	return highest(all, n, func(r R) int64 { return r.bounds().Size })
+}
+
+// highest is Longest for any rank. Of equal ranges it prefers the first.
+func highest[R interface{ bounds() Range }](all []R, n int, rank func(R) int64) []R {
 	if len(all) <= n {
 		return all
 	}
 	all = slices.Clone(all)
-	slices.SortFunc(all, func(a, b R) int { return cmp.Compare(b.bounds().Size, a.bounds().Size) })
+	slices.SortStableFunc(all, func(a, b R) int { return cmp.Compare(rank(b), rank(a)) })
 	slices.SortFunc(all[:n], func(a, b R) int { return cmp.Compare(a.bounds().Offset, b.bounds().Offset) })
 	return all[:n]
 }
@@ -73,8 +78,12 @@ func (r Range) bounds() Range { return r }
 
 func plan(extents []Extent, unchanged []Range, size int64) Plan {
 	cuts := cutsOf(extents, unchanged)
-	return Plan{limitParts(mergeTail(dropSparseHolders(extents, size), unchanged, size), size), cuts}
+	extents = dropSparseHolders(extents, size, smallRest(size))
+	return Plan{limitParts(mergeTail(extents, unchanged, size), size, maxParts), cuts}
 }
+
+// smallRest returns up to how many bytes of a sparse holder a version of some size sends again at once.
+func smallRest(size int64) int64 { return max(minCompact, size/mergeShare) }
 
 // cutsOf divides the unchanged bytes that are in no extent, which are the rests of changed spans. Among many
 // changes it leaves short rests alone: the file would consist of short spans, which are stored as full copies.
@@ -104,10 +113,10 @@ func cutsOf(extents []Extent, unchanged []Range) (cuts []int64) {
 	return cuts
 }
 
-// dropSparseHolders removes the extents of holders of which less than half is used. A holder is kept whole, so a
-// version retains at most twice its size. A large rest stays for as long as that bound holds: when a file is
-// overwritten part by part, the next versions replace it anyway.
-func dropSparseHolders(extents []Extent, size int64) []Extent {
+// dropSparseHolders removes the extents of holders of which less than half is used. A holder is kept whole, so this
+// bounds the unused bytes that a version retains. A rest of more than small bytes stays for as long as they are within
+// maxUnused: when a file is overwritten part by part, the next versions replace it anyway.
+func dropSparseHolders(extents []Extent, maxUnused, small int64) []Extent {
 	type usage struct {
 		held, used int64
 		data       int64 // used, without holes
@@ -133,7 +142,7 @@ func dropSparseHolders(extents []Extent, size int64) []Extent {
 	slices.SortStableFunc(holders, func(a, b *usage) int { return cmp.Compare(a.data, b.data) })
 	for _, h := range holders {
 		sparse := 2*h.used < h.held
-		due := unused > size || h.data <= max(minCompact, size/mergeShare)
+		due := unused > maxUnused || h.data <= small
 		if sparse && due {
 			h.dropped = true
 			unused -= h.held - h.used
@@ -158,8 +167,8 @@ func mergeTail(extents []Extent, unchanged []Range, size int64) []Extent {
 	return extents
 }
 
-// limitParts removes extents until the version has maxParts parts at most. It joins the neighbors that cost least.
-func limitParts(extents []Extent, size int64) []Extent {
+// limitParts removes extents until the version has limit parts at most. It joins the neighbors that cost least.
+func limitParts(extents []Extent, size int64, limit int) []Extent {
 	var parts []Extent // new bytes have size 0, since they are sent anyway
 	end := int64(0)
 	for _, x := range extents {
@@ -171,15 +180,21 @@ func limitParts(extents []Extent, size int64) []Extent {
 	if end < size {
 		parts = append(parts, Extent{})
 	}
-	for len(parts) > maxParts {
+	for len(parts) > limit {
 		best := 0
 		for i := range len(parts) - 1 {
 			if parts[i].Size+parts[i+1].Size < parts[best].Size+parts[best+1].Size {
 				best = i
 			}
 		}
-		parts[best], parts[best+1] = Extent{}, Extent{}
-		parts = slices.CompactFunc(parts, func(a, b Extent) bool { return a.Size == 0 && b.Size == 0 })
+		from, to := best, best+2
+		if from > 0 && parts[from-1].Size == 0 {
+			from--
+		}
+		if to < len(parts) && parts[to].Size == 0 {
+			to++
+		}
+		parts = slices.Replace(parts, from, to, Extent{})
 	}
 	return slices.DeleteFunc(parts, func(x Extent) bool { return x.Size == 0 })
 }

@@ -29,7 +29,10 @@ func (m *model) size() int64 { return m.spans[len(m.spans)-1].End() }
 // extents is GetExtents.
 func (m *model) extents(ranges []Range) (all []Extent) {
 	for _, s := range m.spans {
-		if !slices.ContainsFunc(ranges, func(r Range) bool { return r.Offset <= s.Offset && s.End() <= r.End() }) {
+		for len(ranges) > 0 && ranges[0].End() < s.End() {
+			ranges = ranges[1:]
+		}
+		if len(ranges) == 0 || s.Offset < ranges[0].Offset {
 			continue
 		}
 		if n := len(all) - 1; n >= 0 && all[n].Holder == s.Holder && all[n].End() == s.Offset {
@@ -71,19 +74,24 @@ func (m *model) change(t *testing.T, off, n int64) {
 	unchanged := slices.DeleteFunc([]Range{{0, off}, {off + n, m.size() - off - n}}, func(r Range) bool { return r.Size <= 0 })
 	size := max(m.size(), off+n)
 	m.write(plan(m.extents(unchanged), unchanged, size), size)
-	var total, retained int64
+	var total int64
 	for _, s := range m.spans {
 		total += s.Size
 	}
-	parts, seen := m.extents([]Range{{0, size}}), map[eggs.InodeID]bool{}
-	for _, x := range parts {
+	if parts, retained := m.usage(); total != size || parts > maxParts || retained > 3*size {
+		t.Fatalf("a version of %d bytes has %d in %d parts, and retains %d", size, total, parts, retained)
+	}
+}
+
+// usage returns the number of the version's parts, and the bytes of their holders.
+func (m *model) usage() (parts int, retained int64) {
+	all, seen := m.extents([]Range{{0, m.size()}}), map[eggs.InodeID]bool{}
+	for _, x := range all {
 		if !seen[x.Holder] {
 			retained, seen[x.Holder] = retained+x.HolderBytes, true
 		}
 	}
-	if total != size || len(parts) > maxParts || retained > 3*size {
-		t.Fatalf("a version of %d bytes has %d in %d parts, and retains %d", size, total, len(parts), retained)
-	}
+	return len(all), retained
 }
 
 // TestLog: each byte is sent a logarithmic number of times.
