@@ -23,6 +23,9 @@ type Changes struct {
 	overflow bool   // there were more than maxRanges, and written includes the gaps between them
 	inPlace  bool   // a write began before the end of the file
 
+	lastEnd   int64 // of the last write
+	seeksBack bool  // a write began before lastEnd
+
 	isCut bool
 	cut   int64 // the least size to which a truncation has shortened the file
 	floor int64 // the size of the last truncation
@@ -41,6 +44,8 @@ func (c *Changes) Write(off, n int64, appends bool) {
 	}
 	end := off + n
 	c.inPlace, c.size = c.inPlace || off < c.size, max(c.size, end)
+	c.seeksBack = c.seeksBack || off < c.lastEnd
+	c.lastEnd = end
 	if c.hasTail {
 		end = min(end, c.tail)
 	}
@@ -77,7 +82,7 @@ func (c *Changes) Truncate(size int64) {
 // Supersede records that the file replaces another version, of that size, whole.
 func (c *Changes) Supersede(size int64) {
 	if c.hasContent {
-		*c = Changes{size: c.size, written: ranges{{0, c.size}}, inPlace: c.inPlace}
+		*c = Changes{size: c.size, written: ranges{{0, c.size}}, inPlace: c.inPlace, seeksBack: c.seeksBack}
 	}
 	c.base, c.isCut, c.cut = size, size > 0, 0
 }
@@ -98,6 +103,10 @@ func (c *Changes) Continues() bool {
 
 // AtEnd reports whether the file was written only at its end since the version, or since it was truncated to nothing.
 func (c *Changes) AtEnd() bool { return !c.inPlace }
+
+// Sequential reports whether the writes were in ascending order. Unlike AtEnd, it holds for a copy that sets the size
+// first.
+func (c *Changes) Sequential() bool { return !c.seeksBack }
 
 // Growth returns how many bytes follow the version, or 0 if the file was changed in any other way.
 func (c *Changes) Growth() int64 {

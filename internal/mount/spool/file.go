@@ -59,6 +59,7 @@ type File struct {
 	overdraws   bool // see Overdraw
 	checkpoints int  // each one ends a span
 	holes       holeWriter
+	series      seriesDetector
 
 	// checkpoint is the prefix of buf that Checkpoint has sent to a writer.
 	checkpoint struct {

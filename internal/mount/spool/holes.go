@@ -51,6 +51,8 @@ type sender struct {
 	cuts  []int64 // see share.Plan
 	buf   []byte
 	holes *holeWriter // may be nil
+
+	series bool // see seriesDetector
 }
 
 // send writes the bytes [from, to). Long runs of zeros are passed as a count.
@@ -76,7 +78,8 @@ func (s *sender) send(from, to int64) error {
 			return err
 		}
 		off += int64(len(p))
-		if allZeros(p) { // a cut would divide a hole
+		needsCut := s.series && cut && gap+int64(len(p)) < mib // a series without fill values advances into zeros
+		if allZeros(p) && !needsCut {                          // a cut would divide a hole
 			gap += int64(len(p))
 			continue
 		}

@@ -59,7 +59,10 @@ func (all pieces) with(top pieces) pieces {
 }
 
 // pieces returns what a file in dir may share of the overlay's content. It ends uploads that are too old.
-func (o *overlay) pieces(dir eggs.InodeID) (all pieces) {
+func (o *overlay) pieces(dir eggs.InodeID) pieces { return o.piecesExcept(dir, o.changed()) }
+
+// piecesExcept is pieces for a caller that knows in which bytes the overlay differs from its base.
+func (o *overlay) piecesExcept(dir eggs.InodeID, changed ranges) (all pieces) {
 	o.ahead.expire()
 	if o.sharesOrigin(dir) {
 		all = pieces{{Range: share.Range{Size: o.baseLen}, From: *o.origin(), Fresh: o.freshBase}}
@@ -67,7 +70,7 @@ func (o *overlay) pieces(dir eggs.InodeID) (all pieces) {
 	if m := o.merged; m != nil {
 		all = all.within(ranges{{0, m.theirSize}}).without(m.written).with(m.ownPieces(dir))
 	}
-	return all.within(ranges{{0, o.baseLen}}).without(o.changed()).with(o.ahead.pieces)
+	return all.within(ranges{{0, o.baseLen}}).without(changed).with(o.ahead.pieces)
 }
 
 // changed returns the bytes in which the overlay may differ from its base.

@@ -19,7 +19,11 @@ func (f *File) send(w Writer, holes *holeWriter) error {
 		return err
 	}
 	if f.over != nil {
-		return (&sender{o: f.over, w: w, holes: holes}).sendVersion(f.size)
+		plan, err := f.plan(w)
+		if err != nil {
+			return err
+		}
+		return (&sender{o: f.over, w: w, holes: holes, series: f.series.detected}).sendVersion(plan, f.size)
 	}
 	if f.stream == nil {
 		if err := f.sendBuffer(w); err != nil {

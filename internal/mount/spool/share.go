@@ -54,11 +54,7 @@ func (f *File) Beside(dir eggs.InodeID) eggs.InodeID {
 }
 
 // sendVersion writes all size bytes to an empty writer, which shares what the cluster has already.
-func (s *sender) sendVersion(size int64) error {
-	plan, err := share.PlanPieces(s.w, s.o.pieces(s.w.ID()), size)
-	if err != nil {
-		return err
-	}
+func (s *sender) sendVersion(plan *share.PiecePlan, size int64) error {
 	s.cuts = plan.Cuts
 	off := int64(0)
 	for _, x := range plan.Extents {

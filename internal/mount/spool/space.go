@@ -39,8 +39,15 @@ func (f *File) LocalBytes() (n int64) {
 // Overdraw lets the next Write or Zero exceed Limits.SpillMax.
 func (f *File) Overdraw() { f.overdraws = true }
 
-// Scattered reports whether the next Send or Checkpoint sends far more than the changes.
-func (f *File) Scattered() bool { return f.over != nil && len(f.over.changed()) > share.Scattered }
+// Scattered reports whether the next Send or Checkpoint may send far more than the changes. The first such version
+// after ExpectVersions does not count: it divides the spans, so that the next ones are cheap.
+func (f *File) Scattered() bool {
+	if f.over == nil {
+		return false
+	}
+	divides := f.series.enabled && f.series.last == nil
+	return !divides && len(f.over.changed()) > share.Scattered
+}
 
 // admit checks that n more bytes are within the limit, after the buffer has been spilled.
 func (f *File) admit(n int64) error {
