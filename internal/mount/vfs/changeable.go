@@ -28,8 +28,11 @@ type changeable struct {
 
 	turn *registration.Lease // during a publish; may be nil
 
-	interim   bool // no program has asked for the publish in progress
-	continues bool // nor for the last one
+	interim   bool // the publish in progress is of an interim version
+	continues bool // the last one was, too
+	// changedInPlace is set once writeback has seen a write before the end. The file then is no log, although it may
+	// only grow between two updates of its header.
+	changedInPlace bool
 }
 
 func (f *changeable) onFirstChange(e closing.Event) error {

@@ -43,7 +43,7 @@ func (f *changeable) checkLease(ctx context.Context, a access) (*writelease.Requ
 		case f.unlocated:
 			_, err = f.locateLeased(ctx)
 		case f.changes.Full() && f.state.unpublished() && !s.Rights.IsAll() && f.stage == inPlace:
-			err = f.commitInterim()
+			err = f.commitWriteback()
 		default:
 			return nil, f.beginAccess(ctx, a, q, s.Rights.IsAll())
 		}
@@ -278,7 +278,7 @@ func (f *changeable) moveLease(ctx context.Context, m writelease.Mode) error {
 // caller's request has locked. io is held, and is released meanwhile.
 func (f *changeable) surrender(locked pagecache.Range) error {
 	if f.state.unpublished() {
-		if err := f.commitInterim(); err != nil {
+		if err := f.commitWriteback(); err != nil {
 			return err
 		}
 	}

@@ -17,11 +17,12 @@ func (f *file) dueWriteback() writeback.Action {
 		return writeback.Wait
 	}
 	c := &f.changes
+	fillsEmptyVersion := f.id != 0 && f.stage == inPlace && !c.Discards() && !c.AtEnd()
 	return f.writeback.AtPoll(writeback.File{
 		Changeable: f.isChangeable(),
-		Grows:      f.id == 0 || f.claim.Now().Naming == claim.Announced || c.AtEnd(),
+		Grows:      f.id == 0 || f.claim.Now().Naming == claim.Announced || c.BeganEmpty() || c.AtEnd(),
 		Appends:    c.Appends(),
-		InPlace:    !c.BeganEmpty() || f.id != 0 && f.stage == inPlace && !c.Discards() && !c.AtEnd(),
+		InPlace:    !c.BeganEmpty() || !c.Sequential() || fillsEmptyVersion,
 		Streaming:  f.body.Streaming(),
 		Resent:     !f.hasCheapVersions(),
 	})
@@ -44,12 +45,13 @@ func (f *file) writeBack() {
 	if due = f.dueWriteback(); due == writeback.Wait {
 		return
 	}
+	f.body.ExpectVersions()
 	if due == writeback.PublishLog && complete || due == writeback.Publish && !f.midLine(nil) {
 		c := f.changeable.Load()
 		if f.isCostly() {
 			defer f.writeback.Pause(time.Now())
 		}
-		if c.keepStream() != nil || isOutage(c.commitInterim()) || f.dueWriteback() == writeback.Wait {
+		if c.keepStream() != nil || isOutage(c.commitWriteback()) || f.dueWriteback() == writeback.Wait {
 			return
 		}
 	}
@@ -93,9 +95,11 @@ func (f *file) isCostly() bool {
 	return f.body.Scattered() || !f.fs.client.SharesSpans() && f.body.Size() > writeback.LogBytes
 }
 
-// commitInterim publishes a version that no program has asked for. io is held.
-func (f *changeable) commitInterim() error {
-	f.interim = true
+// commitWriteback publishes a version that no program has asked for. It is interim unless the file is a log, whose
+// versions share most of their bytes and are worth keeping by the minute. io is held.
+func (f *changeable) commitWriteback() error {
+	f.changedInPlace = f.changedInPlace || !f.changes.AtEnd()
+	f.interim = f.changedInPlace || !f.writeback.IsSlow()
 	defer func() { f.interim = false }()
 	return f.commit()
 }
@@ -178,6 +182,6 @@ func (f *file) releaseLocalSpace() (freed bool, err error) {
 // synced, or the state from before another job. io is held.
 func (f *file) retainVersion() {
 	if c := f.changeable.Load(); c != nil {
-		c.continues = false
+		c.continues, c.changedInPlace = false, false
 	}
 }

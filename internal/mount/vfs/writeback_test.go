@@ -64,10 +64,11 @@ func TestChangesInPlaceArePublishedByAge(t *testing.T) {
 	})
 }
 
-// A replacement stays invisible. After its mount has died, its last checkpoint becomes the only unfinished version.
+// A write-once replacement stays invisible. After its mount has died, its last checkpoint becomes the only unfinished
+// version.
 func TestCheckpointOutlastsMount(t *testing.T) {
 	for _, size := range []int{10, 10_000, 3 * spool.MinMemory} {
-		underBothPolicies(t, func(m *testFS) {
+		runInCluster(t, client.Options{}, filesTag(false), func(m *testFS) {
 			m.putElsewhere("f", "old")
 			h, record := m.open("f", unix.O_WRONLY|unix.O_TRUNC), strings.Repeat("r", size)
 			for i := range 3 {
@@ -84,6 +85,112 @@ func TestCheckpointOutlastsMount(t *testing.T) {
 				m.collect()
 				m.has("f", "old", "2"+strings.Repeat(record, 3)[1:])
 			}
+		})
+	}
+}
+
+// A sequential copy stays invisible under both policies, also if it sets the size first. It is checkpointed instead.
+func TestCopyStaysInvisible(t *testing.T) {
+	part := strings.Repeat("c", writeback.LogBytes+1)
+	for _, size := range []uint64{0, uint64(2 * len(part))} {
+		underBothPolicies(t, func(m *testFS) {
+			m.putElsewhere("f", "old")
+			h := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
+			_, err := m.SetAttr(Caller{}, h.node, h, &size, client.SetAttr{})
+			m.ok(err)
+			for i := range 2 {
+				m.writeAt(h, i*len(part), part)
+				m.pollWhenOld()
+			}
+			time.Sleep(time.Second)
+			m.partition(true)
+			m.world.Advance(20 * time.Hour)
+			m.collect()
+			m.has("f", "old", part+part)
+		})
+	}
+}
+
+// A job that updates its header is published, and the earlier result stays as an old version. A rerun used to show that
+// result until its close, and a fast first run had no name.
+func TestRerunIsWrittenBackLikeFirstRun(t *testing.T) {
+	for size, delay := range map[int]time.Duration{10: writeback.LogInterval, writeback.LogBytes: writeback.MaxAge} {
+		for _, name := range []string{"first", "again"} {
+			runChangeable(t, func(m *testFS) {
+				m.putElsewhere("again", "earlier")
+				h, record := m.open(name, unix.O_RDWR|unix.O_TRUNC), strings.Repeat("r", size)
+				for i, pause := range []time.Duration{delay, writeback.MaxAge} {
+					m.writeAt(h, i*size, record)
+					m.writeAt(h, 0, fmt.Sprint(i))
+					time.Sleep(pause)
+					m.Poll()
+					m.has(name, fmt.Sprint(i)+strings.Repeat(record, i+1)[1:])
+				}
+				time.Sleep(2 * eggs.ThinAfter)
+				m.collect()
+				if name == "again" && !m.hasVersion(name, "earlier") {
+					m.t.Error("the earlier result is gone")
+				}
+			})
+		}
+	}
+}
+
+// A log keeps a version for each minute. Its versions used to be interim, like those of a file with a header.
+func TestLogIsThinnedByMinute(t *testing.T) {
+	const minutes = 8
+	runChangeable(t, func(m *testFS) {
+		appended := m.open("appended", toAppend)
+		redirected, table := m.open("redirected", unix.O_WRONLY|unix.O_TRUNC), m.open("table", unix.O_RDWR|unix.O_TRUNC)
+		for i := range 2 * minutes {
+			m.append(appended, "l")
+			m.writeAt(redirected, i, "l")
+			m.writeAt(table, i, "r")
+			if i%4 == 0 {
+				m.writeAt(table, 0, "h")
+			}
+			m.pollWhenOld()
+		}
+		time.Sleep(2 * eggs.ThinAfter)
+		m.collect()
+		for _, name := range []string{"appended", "redirected"} {
+			if n := m.countVersions(name); n < minutes || n > minutes+2 {
+				m.t.Errorf("%s has %d versions after %d minutes", name, n, minutes)
+			}
+		}
+		atMost(m, "versions of the file with a header", m.countVersions("table"), 3)
+	})
+}
+
+// A job stores a value in each of many series, and rewrites 64 KiB or a whole chunk for it, as HDF5 does. Each writeback
+// used to send the whole file.
+func TestWritebackOfSeriesFollowsChanges(t *testing.T) {
+	needs.Time(t)
+	const series, stride, step = 70, 150_000, 1000
+	for fill, window := range map[string]int{"f": stride, "\x00": 64 << 10} {
+		underBothPolicies(t, func(m *testFS) {
+			m.ok(m.other.SetPolicy(m.ctx, eggs.Root, &wire.Policies{
+				Span:   &wire.SpanPolicy{Classes: []*wire.SpanClass{{MaxSize: 32 << 20, D: 1}}},
+				Inline: &wire.InlinePolicy{MaxSize: 16 << 10},
+			}, 0))
+			m.options.Network = &countingNetwork{Network: m.options.Network}
+			m = m.second()
+			h, content := m.open("f", unix.O_RDWR|unix.O_TRUNC), []byte(strings.Repeat(fill, series*stride))
+			m.writeAt(h, 0, string(content))
+			for i := range 10 {
+				before := m.bytesSent()
+				for off := i * step; off < len(content); off += stride {
+					copy(content[off:], numbered(int64(off), int64(off+step), 1))
+					m.writeAt(h, off, string(content[off:min(off+window, len(content))]))
+				}
+				time.Sleep(time.Minute) // for the pause
+				m.pollWhenOld()
+				if sent := m.bytesSent() - before; sent < series*step || i > 1 && sent > series*stride/3 {
+					m.t.Errorf("writeback %d has sent %d bytes", i, sent)
+				}
+			}
+			m.closeFile(h)
+			m.has("f", string(content))
 		})
 	}
 }
@@ -199,8 +306,8 @@ func TestLongJob(t *testing.T) {
 		plain := m.world.BlockBytes() - stored
 		m.t.Logf("%d bytes: sent %d, stored %d in %d versions; a copy stores %d", size, sent, stored, m.countVersions("f"), plain)
 		atMost(m, "bytes sent in the second half", sent[1], sent[0]*5/4)
-		atMost(m, "bytes stored", stored, 2*plain)
-		atMost(m, "versions", m.countVersions("f"), 2+*jobHours/24)
+		atMost(m, "bytes stored", stored, (16+*jobHours)*plain/8) // two copies, and an eighth for each hourly version
+		atMost(m, "versions", m.countVersions("f"), 2+*jobHours)
 		if !m.hasVersion("f", "before") {
 			m.t.Error("the version from before the job is gone")
 		}

@@ -50,9 +50,9 @@ const (
 // File describes a file with unpublished changes.
 type File struct {
 	Changeable bool
-	Grows      bool // it is new, or was written only at its end
+	Grows      bool // it is new or emptied, or was written only at its end
 	Appends    bool // with O_APPEND
-	InPlace    bool // its changes are no copy or replacement
+	InPlace    bool // its changes are no sequential copy
 	Streaming  bool // its writes go to the cluster at once
 	Resent     bool // it is large, and the cluster is too old to share its spans
 }
