@@ -2,10 +2,12 @@ package memcluster
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/erasure"
 )
 
@@ -107,7 +109,7 @@ func (w *hookedWriter) Save(ctx context.Context) error {
 func (w *hookedWriter) Archive(ctx context.Context) error {
 	if w.Size() > 0 {
 		err := w.Save(ctx)
-		if err == nil {
+		if err == nil || errors.Is(err, private.ErrContentLost) {
 			err = w.run("Archive")
 		}
 		if err != nil {
