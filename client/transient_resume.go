@@ -62,5 +62,9 @@ func (f *transientFile) asExpired(err error) error {
 	if e.Inode != f.id && !isScratch {
 		return err
 	}
-	return &eggs.Error{Kind: eggs.Expired, Err: fmt.Errorf("the unfinished file was discarded or has expired: %w", err)}
+	return errDiscarded(err)
+}
+
+func errDiscarded(cause error) error {
+	return &eggs.Error{Kind: eggs.Expired, Err: fmt.Errorf("the unfinished file was discarded or has expired: %w", cause)}
 }

@@ -16,6 +16,9 @@ func (w *writer) ReadAt(p []byte, off int64) (int, error) {
 		if err == io.EOF {
 			return n, io.EOF
 		}
+		if eggs.KindOf(err) == eggs.NotExist && w.dir != 0 { // the result of Retain has no directory
+			err = errDiscarded(err)
+		}
 		if err != nil {
 			return n, fail("ReadAt", w.ID(), "", fileread.WithoutEOF(err))
 		}

@@ -105,6 +105,9 @@ func TestCheckpointWaitsWhileRetained(t *testing.T) {
 					h := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
 					m.writeNumbered(h, 0, 2<<20, 1)
 					m.pollWhenOld()
+					if !changeable { // a changeable file would be published now
+						m.writeNumbered(h, 0, 8, 1)
+					}
 					m.stayAway(3 * time.Hour)
 					m.stayAway(20 * time.Hour)
 					want := "old"
@@ -128,8 +131,8 @@ func TestCheckpointWaitsWhileRetained(t *testing.T) {
 					} else {
 						m.published("f", want)
 					}
-					if event == "expiry" && err == nil {
-						t.Error("the close of the expired file has succeeded")
+					if event == "expiry" {
+						m.fails("close", err, eggs.Expired)
 					}
 					m.leavesNothing()
 				})
