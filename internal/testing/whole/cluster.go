@@ -41,7 +41,8 @@ type Server struct {
 	clock string // the file with the offset of its clock
 	log   *os.File
 
-	backups string // see node.Config.BackupDir
+	backups    string // see node.Config.BackupDir
+	clockError time.Duration
 
 	mu   sync.Mutex // guards node; never held while anything waits
 	node *node.Node // nil while it does not run

@@ -39,6 +39,11 @@
 //	make sim SUITE=years RUNS=20 FROM=1000
 //	make sim SUITE=years SEED=7
 //
+// # Files in use
+//
+// Both tests have a job (job_test.go): a mount with a write-once stream, a log and a file that is changed in place, and
+// a slow upload. They stay open across the steps of TestModel until a restore, and across each incident of TestYears.
+//
 // # Limits
 //
 // This package cannot stop a node in the middle of a step, or lose what was written and not synced. SIGSTOP, loss of

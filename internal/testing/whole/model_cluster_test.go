@@ -1,16 +1,22 @@
 package whole
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/disk"
@@ -80,6 +86,7 @@ func (m *model) connect() {
 func (m *model) newServer() *Server {
 	s, err := m.add()
 	m.must(err)
+	m.must(s.Shift(m.skipped))
 	s.disks = 0
 	m.newDisk(s, eggs.ClassFlash)
 	for range leastDisks - 1 {
@@ -165,4 +172,71 @@ func (m *model) restart(some []*Server, between func()) {
 	m.must(m.Stop(some))
 	between()
 	m.must(m.Ready())
+}
+
+// age returns the true time since the installation.
+func (m *model) age() time.Duration { return time.Since(m.began) + m.skipped }
+
+// skipClocks moves all clocks ahead. The nodes' timers, such as the pauses between retries, do not advance.
+func (m *model) skipClocks(d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	m.skipped += d
+	synctest.Wait() // no node reads its clock file meanwhile
+	for _, s := range m.Servers {
+		m.must(s.Skip(m.skipped + s.clockError))
+	}
+	time.Sleep(time.Second) // until each has read it
+}
+
+// storedBlock is where the data of a block begin on a disk.
+type storedBlock struct {
+	path   string
+	offset int64
+}
+
+// blocksOn finds the blocks of a disk in its files, without the help of its node or its index.
+func (m *model) blocksOn(d *testDisk) map[uint64]storedBlock {
+	synctest.Wait() // nothing writes meanwhile
+	blocks, header := map[uint64]storedBlock{}, make([]byte, 36)
+	paths, err := filepath.Glob(filepath.Join(d.path(), "segments", "*"))
+	m.must(err)
+	for _, path := range paths {
+		f, err := os.Open(path)
+		m.must(err)
+		for at := int64(0); ; at += pageBytes {
+			at, err = f.Seek(at, unix.SEEK_DATA)
+			if errors.Is(err, unix.ENXIO) {
+				break
+			}
+			m.must(err)
+			_, err = f.ReadAt(header, at)
+			m.must(err)
+			if bytes.HasPrefix(header, []byte("EGGSREC")) {
+				blocks[binary.LittleEndian.Uint64(header[8:])] = storedBlock{path, at + pageBytes}
+				at += int64(binary.LittleEndian.Uint32(header[32:])) / pageBytes * pageBytes
+			}
+		}
+		m.must(f.Close())
+	}
+	paths, err = filepath.Glob(filepath.Join(d.path(), "blocks", "*", "*"))
+	m.must(err)
+	for _, path := range paths {
+		if id, err := strconv.ParseUint(filepath.Base(path), 16, 64); err == nil {
+			blocks[id] = storedBlock{path, pageBytes}
+		}
+	}
+	return blocks
+}
+
+// storedBlocks returns the disk of each block that really is on one.
+func (m *model) storedBlocks() map[uint64]*testDisk {
+	all := map[uint64]*testDisk{}
+	for _, d := range m.disks {
+		for id := range m.blocksOn(d) {
+			all[id] = d
+		}
+	}
+	return all
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/backup"
-	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/node"
 	"eggsfs/wire"
 )
@@ -31,41 +31,42 @@ func init() {
 
 // savedBackup is a backup, and the tree that it has.
 type savedBackup struct {
-	file string
-	tree tree
+	file  string
+	tree  tree
+	inUse []jobFile
 }
 
 func (m *model) backUp() {
 	f, err := os.Create(filepath.Join(m.dir, "newest.backup"))
 	m.must(err)
-	_, err = backup.Write(m.ctx, m.client, f, nil)
-	m.must(err)
+	m.job.endUpload() // after a restore, its uncertified last span would hold up drains until it expires
+	inUse := m.job.changeAround(func() {
+		_, err = backup.Write(m.ctx, m.client, f, nil)
+		m.must(err)
+	})
+	m.job.startUpload()
 	m.must(f.Close())
-	m.backup = &savedBackup{f.Name(), m.clone()}
+	m.backup = &savedBackup{f.Name(), m.clone(), inUse}
 }
 
 // restore loses all metadata, and follows the runbook. Every version in the backup must have all its blocks, unless it
 // has been destroyed since. The cluster has the snapshots of the backup.
 func (m *model) restore() {
-	m.must(m.client.Close())
-	m.must(m.Kill(m.Servers))
-	for _, s := range m.Servers {
-		m.must(os.RemoveAll(s.data))
+	if !m.hasThinVersions {
+		m.skipClocks(2 * eggs.ThinAfter)
+		m.collect()
 	}
+	m.job.end()
 	first := pick(m, m.Servers)
-	m.note("on %s", first)
-	restored, err := node.Restore(first.config(), m.backup.file, node.RestoreOptions{})
-	if m.must(err); len(restored.Faults) > 0 {
-		m.failf("the backup breaks invariants: %q", restored.Faults)
-	}
-	m.must(first.Start())
+	m.restoreOn(first, m.backup.file)
 	if m.rng.IntN(2) == 0 { // it has searched its own disks when the others come
 		<-first.running().Ready()
 	}
 	m.must(m.Ready())
 	m.connect()
+	m.holds(backupRestores, m.compare(m.backup.inUse...))
 
-	live := m.versions
+	live, liveSnapshots := m.versions, m.snapshots
 	m.tree, m.seen = m.backup.tree.clone(), nil
 	exists := func(v version) bool {
 		if v.counted {
@@ -83,6 +84,11 @@ func (m *model) restore() {
 	lost := m.all(func(v version) bool { return !exists(v) })
 	m.checkSnapshots(false)
 	m.dropSnapshotsOf(lost) // they were removed after the backup
+	for name, s := range m.snapshots {
+		if s.Root == eggs.Root && liveSnapshots[name].Time != s.Time { // likewise, and the job's versions were thinned
+			m.dropSnapshot(s)
+		}
+	}
 	for _, v := range lost {
 		if v.held {
 			m.setHold(v, false)
@@ -95,6 +101,22 @@ func (m *model) restore() {
 		m.destroyInAnchor(v)
 	}
 	m.confirmRestore()
+	m.startJob()
+}
+
+// restoreOn loses all metadata, restores a backup on one node, and starts that node.
+func (m *model) restoreOn(first *Server, file string) {
+	m.must(m.client.Close())
+	m.must(m.Kill(m.Servers))
+	for _, s := range m.Servers {
+		m.must(os.RemoveAll(s.data))
+	}
+	m.note("on %s", first)
+	restored, err := node.Restore(first.config(), file, node.RestoreOptions{})
+	if m.must(err); len(restored.Faults) > 0 {
+		m.failf("the backup breaks invariants: %q", restored.Faults)
+	}
+	m.must(first.Start())
 }
 
 // confirmRestore retires the disks that are gone, ends the hold, and erases the blocks of the files that were written
@@ -108,9 +130,8 @@ func (m *model) confirmRestore() {
 	m.cdc(&wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: &wire.PutCluster{RetireAfterNs: int64(time.Hour)}}})
 	m.settle()
 	m.await("fsck finds only what it repairs", func() error {
-		_, err := gc.NewCollector(gc.Config{Client: m.client}).CollectAll(m.ctx)
-		m.must(err)
-		_, err = m.fsck(true)
+		m.collect()
+		_, err := m.fsck(true)
 		return err
 	})
 }

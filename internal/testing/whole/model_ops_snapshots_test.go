@@ -87,6 +87,12 @@ func (m *model) copyTree(s client.NamedSnapshot, dir, above string) {
 	attrs, err := describe(m.ctx, m.client, s.Root)
 	m.must(err)
 	data := map[string][]byte{}
+	for p, a := range attrs {
+		if strings.HasPrefix(p, "/"+jobTree+"/") && !a.ID.IsDir() {
+			data[p], err = readFile(m.ctx, m.client, a.ID)
+			m.must(err)
+		}
+	}
 	for _, v := range m.all(func(v version) bool { return v.current && v.within(dir) }) {
 		p, file := path.Join("/", strings.TrimPrefix(v.path, above)), v
 		if m.retain(v.id, s.Name); v.counted {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,6 +54,7 @@ func (m *model) writeShared() {
 	}
 	m.note("%s has %d bytes; hard link: %t", v.path, len(v.data), v.counted)
 	m.awaitDrops(func(l version) bool { return l.anchor == v.anchor })
+	m.hasThinVersions = true
 	f := &sharedFile{model: m, path: v.path, states: [][]byte{v.data}, maxSize: m.maxSharedSize(v)}
 	if m.tinyCaches {
 		m.note("the mounts have the smallest caches")
@@ -230,21 +232,24 @@ type writingMount struct {
 
 var writerProcess = vfs.Caller{PID: 1}
 
+func (m *model) newMount(cfg client.Config, limits *spool.Limits) *writingMount {
+	cfg.KeyFile = m.key()
+	cfg.Lease = true
+	cfg.Logger = slog.New(slog.NewTextHandler(m.trace, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	c, name, err := m.clientWith(m.ctx, cfg)
+	m.must(err)
+	return &writingMount{name: name, client: c, fs: vfs.New(vfs.Config{
+		Backend: c, Kernel: noKernel{}, Processes: noKernel{}, Logger: cfg.Logger, Root: eggs.Root, CrossVolumes: true,
+		Limits:       limits,
+		PollInterval: 1000 * time.Hour, // only calls publish, so that the model knows what a snapshot shows
+	})}
+}
+
 // bindOnNewMount looks up a file and keeps its node, as a bind mount does. Other files then displace it from small
 // caches. The mount is on the host of the model's client, so that the faults of the network hit both.
 func (m *model) bindOnNewMount(p string, fileMemory int64) *writingMount {
-	logger := slog.New(slog.NewTextHandler(m.trace, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	c, name, err := m.clientWith(m.ctx, client.Config{
-		KeyFile: m.key(), Timeout: 2 * time.Minute, Lease: true, Network: m.Net.Host(m.host), Logger: logger,
-	})
-	m.must(err)
-	w := &writingMount{name: name, client: c}
-	w.fs = vfs.New(vfs.Config{
-		Backend: c, Kernel: noKernel{}, Processes: noKernel{}, Logger: logger, Root: eggs.Root, CrossVolumes: true,
-		Limits: &spool.Limits{
-			FileMemory: fileMemory, TotalMemory: 1 << 30, SpillDir: m.dir, SpillMax: 8 << 10, // so that writers checkpoint
-		},
-		PollInterval: 1000 * time.Hour, // only calls publish, so that the model knows what a snapshot shows
+	w := m.newMount(client.Config{Timeout: 2 * time.Minute, Network: m.Net.Host(m.host)}, &spool.Limits{
+		FileMemory: fileMemory, TotalMemory: 1 << 30, SpillDir: m.dir, SpillMax: 8 << 10, // so that writers checkpoint
 	})
 	w.node = m.lookUpOn(w, p)
 	for _, other := range m.all(isCurrent) {
@@ -257,7 +262,7 @@ func (m *model) bindOnNewMount(p string, fileMemory int64) *writingMount {
 
 func (m *model) lookUpOn(w *writingMount, p string) eggs.InodeID {
 	node := eggs.Root
-	for _, name := range []string{path.Base(path.Dir(p)), path.Base(p)} {
+	for _, name := range strings.Split(p[1:], "/") {
 		e, err := w.fs.Lookup(w.fs.Context(), writerProcess, node, name)
 		m.must(err)
 		node = e.ID

@@ -21,6 +21,7 @@ import (
 //   - An operation never makes a path that it is not about less safe (checkFiles).
 //   - No operation takes redundancy from a file of a named snapshot (checkKeepsRedundancy).
 //   - The status is not healthy while a block is missing, and all damage is repaired (settle).
+//   - The same holds for open files, which also survive the loss of a node (job.risk), and hold up no drain.
 //   - Nothing leaks (checkNothingLeaks).
 //
 // Those of dry runs, backups and named snapshots are checked by their operations.
@@ -166,6 +167,13 @@ func (m *model) checkStatus() *client.ClusterStatus {
 		if err := m.damage(anyVersion); err != nil {
 			m.failf("the status is healthy, but %v", err)
 		}
+		if m.job != nil && m.job.risk() != nil { // the idle upload may have certified its last span since the status
+			st, err = m.client.ClusterStatus(m.ctx)
+			m.must(err)
+			if st.Health == client.Healthy {
+				m.holds(openIsSafe, m.job.risk())
+			}
+		}
 	}
 	return st
 }
@@ -186,6 +194,9 @@ func (m *model) settle() {
 		}
 		if s := m.crowded(); s != "" {
 			return fmt.Errorf("%s is crowded: %v", s, st.Problems)
+		}
+		if m.job != nil {
+			return errors.Join(m.damage(anyVersion), m.job.risk())
 		}
 		return m.damage(anyVersion)
 	})

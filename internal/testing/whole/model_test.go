@@ -29,7 +29,7 @@ const (
 // modelSeeds are the seeds of `make check`. Each of fastLinkSeeds has copies, rewrites and a restore, which the cost of
 // a limited link would displace. linkSeed has full and slow links, only hardDiskSeed has hard disks, and hangSeed has
 // a disk that hangs. Only recoverySeed has the operations of model_ops_recovery_test.go. adminSeed has those that
-// would displace the subjects of focusedSeeds. Only absenceSeed has an absent disk.
+// would displace the subjects of focusedSeeds. Only absenceSeed has an absent disk, node and mount.
 var (
 	fastLinkSeeds = []uint64{51, 154, 93, 138}
 	flashSeeds    = append(fastLinkSeeds, linkSeed)
@@ -92,7 +92,8 @@ type model struct {
 	done    map[string]bool // the operations that have been a step
 	trace   *os.File
 	began   time.Time
-	real    float64 // when it began, in real time
+	real    float64       // when it began, in real time
+	skipped time.Duration // how far the true time is ahead of the bubble's
 
 	firstCluster uint64 // its id before any restore
 	tinyCaches   bool   // operators' jobs and the mounts of the next shared write have the smallest bounds
@@ -105,6 +106,10 @@ type model struct {
 	seen      map[versionID]observed
 	backup    *savedBackup // the newest
 	replica   *replicaSite // nil before the first round of a mirror
+	job       *job         // nil while none runs
+
+	// hasThinVersions forbids skipping time, since the model does not predict which of its versions are thinned.
+	hasThinVersions bool
 }
 
 // TestModel runs random operations of all features on a cluster, one after the other, and checks the properties in
@@ -259,6 +264,9 @@ func (m *model) step(op operation) {
 func (m *model) meanwhile() {
 	m.disturbed = true
 	defer func() { m.disturbed = false }()
+	if !m.noWrites {
+		m.job.work()
+	}
 	for range 1 + m.rng.IntN(3) {
 		op := m.draw(func(op operation) bool { return op.by == user })
 		m.note("meanwhile: %s", op.name)
@@ -299,5 +307,12 @@ func (m *model) await(what string, try func() error) {
 			m.failf("after %s it is not true that %s: %v", repairLimit, what, err)
 		}
 		time.Sleep(pause)
+	}
+}
+
+func (m *model) holds(property string, err error) {
+	m.t.Helper()
+	if err != nil {
+		m.failf("it is not true that %s: %v", property, err)
 	}
 }

@@ -175,6 +175,8 @@ func (m *model) setUpTree() {
 		m.must(err)
 		m.dirs[dir] = a.ID
 	}
+	m.makeJobTree()
+	m.startJob()
 	for range 5 {
 		m.write()
 	}

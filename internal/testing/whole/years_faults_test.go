@@ -66,9 +66,9 @@ func (y *years) absence() time.Duration {
 	return pick(y.model, []time.Duration{time.Minute, 61 * time.Minute, 5 * time.Hour, 2 * day, 10 * day, month})
 }
 
-// stopSomehow stops nodes in good order, or kills them.
-func (y *years) stopSomehow(some ...*Server) {
-	y.must(pick(y.model, []func([]*Server) error{y.Stop, y.Kill})(some))
+// someStop draws whether nodes stop in good order, or are killed.
+func (y *years) someStop() func([]*Server) error {
+	return pick(y.model, []func([]*Server) error{y.Stop, y.Kill})
 }
 
 // nodesAway takes a node away. On a large site no node has two blocks of a span, so a storage node may follow.
@@ -83,7 +83,8 @@ func (y *years) nodesAway() {
 // nodeAway stops a node. It may flap: fail again soon after its return.
 func (y *years) nodeAway(s *Server) {
 	id := y.nodeOf(s)
-	y.stopSomehow(s)
+	stop := y.someStop()
+	y.must(stop([]*Server{s}))
 	y.staysOff(s, id)
 }
 
@@ -161,6 +162,7 @@ func (y *years) diskCorrupts(d *testDisk) {
 	y.needsReplacement(d, "corrupts its blocks")
 	y.corruptBlocks(d)
 	if y.oneIn(4) {
+		y.job.end()
 		y.shutDown()
 		time.Sleep(20 * day)
 		y.powerOn(y.shuffledServers())
@@ -203,16 +205,21 @@ func (y *years) shuffledServers() []*Server {
 	return all
 }
 
-// shutDown stops the site for some time, which really passes. The early nodes stop first.
+// shutDown stops the site for some time, which really passes. The early nodes stop first. The job waits through
+// an hour only, since its retries take processor time.
 func (y *years) shutDown(early ...*Server) {
+	stop := y.someStop()
+	off := pick(y.model, []time.Duration{time.Hour, 2 * day, 2 * week})
+	if y.job != nil && off > time.Hour {
+		y.job.end()
+	}
 	y.must(y.client.Close())
 	y.client = nil
 	if len(early) > 0 {
 		y.must(y.Stop(early))
 		time.Sleep(20 * time.Second)
 	}
-	y.stopSomehow(y.Servers...)
-	off := pick(y.model, []time.Duration{time.Hour, 2 * day, 2 * week})
+	y.must(stop(y.Servers))
 	y.event("the site is off for %s", display.Age(off))
 	time.Sleep(off)
 }

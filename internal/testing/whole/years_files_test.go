@@ -1,19 +1,13 @@
 package whole
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"testing/synctest"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -54,6 +48,7 @@ func (y *years) fillDisks() {
 	y.must(err)
 	y.home = home.ID
 	y.setRetention()
+	y.makeJobTree()
 	y.awaitHealthy()
 	for y.belowTarget() {
 		y.writeSet(largeFileBytes)
@@ -97,6 +92,11 @@ func (y *years) work() {
 	}
 	for y.belowTarget() {
 		y.writeSet(size)
+	}
+	if y.job == nil {
+		y.startJob()
+	} else {
+		y.job.work()
 	}
 	y.event("users have worked; per cent used: %s", y.fills())
 }
@@ -148,46 +148,6 @@ func (y *years) fills() string {
 		all[d.server.index-1] = append(all[d.server.index-1], fill)
 	}
 	return fmt.Sprint(all)
-}
-
-// storedBlock is where the data of a block begin on a disk.
-type storedBlock struct {
-	path   string
-	offset int64
-}
-
-// blocksOn finds the blocks of a disk in its files, without the help of its node or its index.
-func (y *years) blocksOn(d *testDisk) map[uint64]storedBlock {
-	synctest.Wait() // nothing writes meanwhile
-	blocks, header := map[uint64]storedBlock{}, make([]byte, 36)
-	paths, err := filepath.Glob(filepath.Join(d.path(), "segments", "*"))
-	y.must(err)
-	for _, path := range paths {
-		f, err := os.Open(path)
-		y.must(err)
-		for at := int64(0); ; at += pageBytes {
-			at, err = f.Seek(at, unix.SEEK_DATA)
-			if errors.Is(err, unix.ENXIO) {
-				break
-			}
-			y.must(err)
-			_, err = f.ReadAt(header, at)
-			y.must(err)
-			if bytes.HasPrefix(header, []byte("EGGSREC")) {
-				blocks[binary.LittleEndian.Uint64(header[8:])] = storedBlock{path, at + pageBytes}
-				at += int64(binary.LittleEndian.Uint32(header[32:])) / pageBytes * pageBytes
-			}
-		}
-		y.must(f.Close())
-	}
-	paths, err = filepath.Glob(filepath.Join(d.path(), "blocks", "*", "*"))
-	y.must(err)
-	for _, path := range paths {
-		if id, err := strconv.ParseUint(filepath.Base(path), 16, 64); err == nil {
-			blocks[id] = storedBlock{path, pageBytes}
-		}
-	}
-	return blocks
 }
 
 func (y *years) corruptBlocks(d *testDisk) {

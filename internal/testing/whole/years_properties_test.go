@@ -23,13 +23,6 @@ const (
 	isWritable    = "the cluster is writable" // also during an incident
 )
 
-func (y *years) holds(property string, err error) {
-	y.t.Helper()
-	if err != nil {
-		y.failf("it is not true that %s: %v", property, err)
-	}
-}
-
 // notification returns the problems and warnings that `eggs status --notify` sends.
 func (y *years) notification() ([]*wire.Problem, error) {
 	st, err := problems.Status(y.ctx, y.client)
@@ -162,19 +155,12 @@ func (y *years) currentSpans() (all []*client.BlockSpan) {
 	return all
 }
 
-// storedBlocks returns the disk of each block that really is on one.
-func (y *years) storedBlocks() map[uint64]*testDisk {
-	all := map[uint64]*testDisk{}
-	for _, d := range y.disks {
-		for id := range y.blocksOn(d) {
-			all[id] = d
-		}
-	}
-	return all
-}
-
 // checkRedundancy checks that every span has all its blocks, and survives the loss of a node.
 func (y *years) checkRedundancy() {
+	if y.job.risk() != nil { // the idle upload may have certified its last span since the status
+		y.awaitHealthy()
+		y.holds(openIsSafe, y.job.risk())
+	}
 	before := y.storedBlocks()
 	spans := y.currentSpans()
 	after := y.storedBlocks() // rebalancing may move blocks meanwhile

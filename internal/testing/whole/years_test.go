@@ -53,9 +53,7 @@ func siteOf(seed uint64) site {
 type years struct {
 	*model
 	site
-	skipped time.Duration             // how far the true time is ahead of the bubble's
-	offsets map[*Server]time.Duration // of the clocks that are wrong
-	defects []*defect                 // that last at present
+	defects []*defect // that last at present
 
 	home    eggs.InodeID // keeps deleted files for a month; the root keeps them for a day
 	pool    []byte       // random bytes, of which each file has a part
@@ -104,7 +102,7 @@ func TestShortYearsSeeds(t *testing.T) {
 
 // runYears does one run, in a process of its own. It exits within the bubble, like runOne.
 func runYears(t *testing.T, seed uint64) {
-	y := &years{model: newModel(t, seed), site: siteOf(seed), offsets: map[*Server]time.Duration{}}
+	y := &years{model: newModel(t, seed), site: siteOf(seed)}
 	defer func() {
 		if t.Failed() {
 			y.describeFailure()
@@ -130,9 +128,16 @@ func runYears(t *testing.T, seed uint64) {
 		y.endure()
 		y.skip(day)
 		y.checkRecovered()
+		if i == 0 {
+			y.job.loseNetwork()
+		}
+		y.job.end()
 		y.skip(time.Duration(i+1)*interval - y.age())
 	}
 	y.checkLeaks()
+	if y.nodes == leastNodes { // where it takes least processor time
+		y.checkRestore()
+	}
 	fmt.Printf("%d nodes, %d days, in %.0f s of CPU time: %s\n", y.nodes, y.age()/day,
 		cpu(os.Getpid()).Seconds(), strings.Join(names, ","))
 	os.Exit(0)
@@ -161,30 +166,14 @@ func (y *years) install() {
 	y.connect()
 }
 
-// age returns the true time since the installation.
-func (y *years) age() time.Duration { return time.Since(y.began) + y.skipped }
-
 // event writes a line with the date to the run's log.
 func (y *years) event(format string, a ...any) {
 	y.note("day %.2f: %s", y.age().Hours()/24, fmt.Sprintf(format, a...))
 }
 
-// skip moves all clocks ahead. The nodes' timers, such as the pauses between retries, do not advance.
-func (y *years) skip(d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	y.skipped += d
-	synctest.Wait() // no node reads its clock file meanwhile
-	for _, s := range y.Servers {
-		y.must(s.Skip(y.skipped + y.offsets[s]))
-	}
-	time.Sleep(time.Second) // until each has read it
-}
-
 // setClock makes a node's clock wrong by an offset, or right.
 func (y *years) setClock(s *Server, offset time.Duration) {
-	y.offsets[s] = offset
+	s.clockError = offset
 	synctest.Wait()
 	y.must(s.Shift(y.skipped + offset))
 }
