@@ -50,14 +50,16 @@ func readReleases(t *testing.T) []release {
 // TestUpgradeFromRelease: a cluster of the released binaries is upgraded node by node to those of this checkout, while
 // a writer and a reader work through mounts of the release. At each step, old and new mounts write files of all sorts
 // and read everything that was written so far, and old and new eggs commands do all that they can. In the end the
-// cluster speaks the newest protocol, which it chose by itself, and fsck finds no fault.
+// cluster speaks the newest protocol, which it chose by itself, and fsck finds no fault. Some files stay open on a
+// mount of the release throughout: see openFiles.
 //
 // In a second upgrade, mounts of all releases and of this checkout use the same directories: O_EXCL has one winner,
 // rmdir(2) works, two writers of one file lose nothing, and locks block nobody who can't see them.
 //
 // A release without hard links, volumes or named snapshots has one more upgrade for each, after which its programs meet
 // the feature: see linksDuringUpgrade, volumesDuringUpgrade and snapshotsDuringUpgrade. A release with these features
-// uses them before and during an upgrade: see featuresDuringUpgrade. It also retires a disk: see disksDuringUpgrade.
+// uses them before and during an upgrade: see featuresDuringUpgrade. If its timer retires disks, it also retires one:
+// see disksDuringUpgrade.
 //
 // It starts from each release in turn. If EGGS_UPGRADE_FROM names a release, no other is built or mounted.
 func TestUpgradeFromRelease(t *testing.T) {
@@ -81,7 +83,9 @@ func TestUpgradeFromRelease(t *testing.T) {
 		part("sharing-", func(t *testing.T, r release) { shareDuringUpgrade(t, r, chosen) })
 		if r.protocol >= wire.MirrorsVersion {
 			part("features-", featuresDuringUpgrade)
-			part("disks-", disksDuringUpgrade)
+			if r.protocol < wire.AbsentDiskVersion {
+				part("disks-", disksDuringUpgrade)
+			}
 			continue
 		}
 		part("links-", linksDuringUpgrade)
@@ -117,9 +121,12 @@ func chooseReleases(t *testing.T, name string) []release {
 }
 
 // upgradeNode restarts a node with the binary of this checkout, and waits until the cluster is healthy.
-func upgradeNode(t *testing.T, c *cluster.Cluster, n *cluster.Node) {
+func upgradeNode(t *testing.T, c *cluster.Cluster, n *cluster.Node, whileStopped ...func()) {
 	t.Helper()
 	require.NoError(t, n.Stop())
+	for _, work := range whileStopped {
+		work()
+	}
 	n.Bin = binaries
 	startNode(t, n)
 	waitHealthy(t, c)
@@ -137,6 +144,7 @@ func upgradeFrom(t *testing.T, r release) {
 	if r.protocol >= 6 {
 		u.protocol6 = startProtocol6(u)
 	}
+	open := openFilesOn(u)
 
 	u.step("no node is new")
 	runProgram(t, c, newProgram, "new program")
@@ -144,7 +152,7 @@ func upgradeFrom(t *testing.T, r release) {
 		if v := protocol(t, c); v != r.protocol {
 			t.Fatalf("the cluster speaks protocol %d, though node %d cannot", v, i+1)
 		}
-		upgradeNode(t, c, c.Node(i))
+		upgradeNode(t, c, c.Node(i), open.write)
 		u.step(name)
 	}
 	waitProtocol(t, c, int(wire.MaxVersion))
@@ -152,6 +160,7 @@ func upgradeFrom(t *testing.T, r release) {
 		t.Logf("the cluster went from protocol %d to %d", r.protocol, wire.MaxVersion)
 		u.step("the protocol is new")
 	}
+	open.finish()
 	runProgram(t, c, oldProgram, "old program")
 	u.snapshots()
 	if u.protocol6 != nil {
