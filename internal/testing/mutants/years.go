@@ -6,6 +6,8 @@ import "eggsfs/internal/testing/patch"
 type YearsBug struct {
 	patch.Patch
 	Incident string
+	// Operation, if set, exposes the bug in the model test of all features too.
+	Operation string
 }
 
 // Years are the planted bugs that the simulation of five years must find.
@@ -28,5 +30,14 @@ var Years = []YearsBug{
 	{Incident: "wrong-clock", Patch: patch.Patch{
 		Name: "doubtful-clock-dates-entries", // a leader uses its own clock, although another one disagrees
 		Cuts: patch.Replace("internal/node/clock/agreed.go", "\t\treturn agreed\n", "if !OFF {\nreturn agreed\n}\n"),
+	}},
+	{Incident: "node-away", Operation: "reboot", Patch: patch.Patch{
+		Name: "maintenance-skips-unpublished", // files under construction are neither counted nor repaired
+		Cuts: patch.Replace("raftshard/coverage.go", "case t.GetCovered():", "case t.GetCovered() && !OFF:"),
+	}},
+	{Incident: "disk-away", Operation: "restore", Patch: patch.Patch{
+		Name: "thinning-ignores-backups", // any run on three nodes ends with a restore
+		Cuts: patch.Replace("internal/maintenance/gc/thin.go",
+			"eggs.Time(e.Time), ended); spared != nil {", "eggs.Time(e.Time), ended); spared != nil && !OFF {"),
 	}},
 }
