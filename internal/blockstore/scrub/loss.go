@@ -1,6 +1,7 @@
 package scrub
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -19,6 +20,8 @@ const (
 	parallelShards = 8
 	// leaseTime is how long after it was written a leased block may still be added to a file, with a margin.
 	leaseTime = 3 * time.Minute
+	// certifyTime is how long an idle writer takes to certify a span that it has written, with a margin.
+	certifyTime = 15 * time.Second
 )
 
 // NoteLoss tells the scrubber that Disk.Losses may have something to deal with. It does not wait.
@@ -65,28 +68,41 @@ type lossSearch struct {
 }
 
 // compareAll compares the disk in full with every shard. It returns false if ctx ends before all have succeeded.
+//
+// A block can be marked only once its span is certified. So the loss stays in the status until writers have done that.
 func (l *lossSearch) compareAll(ctx context.Context) bool {
-	var left []eggs.ShardID
+	var all []eggs.ShardID
 	for i := range eggs.Shards {
-		left = append(left, eggs.ShardID(i))
+		all = append(all, eggs.ShardID(i))
 	}
+	if uncertain := l.compareFully(ctx, all); len(uncertain) > 0 && backoff.Sleep(ctx, certifyTime) {
+		l.compareFully(ctx, uncertain)
+	}
+	return ctx.Err() == nil
+}
+
+// compareFully tries until each comparison has succeeded, or ctx ends. It returns the shards that have an uncertified
+// block which the disk lacks.
+func (l *lossSearch) compareFully(ctx context.Context, left []eggs.ShardID) (uncertain []eggs.ShardID) {
 	for pause := comparePause; len(left) > 0; pause = min(2*pause, retryPause) {
 		err := l.compareEach(ctx, slices.Clone(left), true, func(c *comparison) {
-			l.watched[c.shard] = c.next
+			l.watched[c.shard] = cmp.Or(l.watched[c.shard], c.next)
+			if c.absent != 0 {
+				uncertain = append(uncertain, c.shard)
+			}
 			left = slices.DeleteFunc(left, func(shard eggs.ShardID) bool { return shard == c.shard })
 		})
 		if l.note(&l.searching, err); err == nil {
 			pause = comparePause // a status that has asked a shard before its marks must still see the loss
 		}
 		if !backoff.Sleep(ctx, pause) {
-			return false
+			break
 		}
 	}
-	return true
+	return uncertain
 }
 
-// followUp compares the watched shards again. Blocks of files under construction, and leased ones, can be marked only
-// when their files are linked.
+// followUp compares the watched shards again. Leased blocks, and those of slow uploads, may join a file later.
 func (l *lossSearch) followUp(ctx context.Context) {
 	leasesEnded := time.Since(l.began) >= leaseTime
 	_ = l.compareEach(ctx, slices.Sorted(maps.Keys(l.watched)), false, func(c *comparison) { // failed ones stay

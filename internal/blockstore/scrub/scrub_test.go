@@ -296,7 +296,8 @@ func TestClockWasAhead(t *testing.T) {
 }
 
 // TestKnownLoss: the blocks of a loss that the disk knows of are marked at once, and not by the next pass. The loss is
-// settled only when every shard has answered. A block of a file under construction is marked when that is linked.
+// settled only when every shard has answered, and idle writers have certified their spans. A block that is certified
+// later is marked then.
 func TestKnownLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(4)
@@ -323,7 +324,8 @@ func TestKnownLoss(t *testing.T) {
 		s.NoteLoss()
 		after(2*time.Second, true)
 		w.change(func() { w.down = false })
-		after(5*time.Second, false, block(1))
+		after(5*time.Second, true, block(1))
+		after(certifyTime, false, block(1))
 		after(time.Hour, false, block(1))
 		w.change(func() { w.writing, w.linked[block(2)] = nil, false })
 		after(2*retryPause, false, block(1), block(2))
