@@ -90,12 +90,13 @@ func (p privateMethods) ArchiveAbandoned(ctx context.Context, f *wire.TransientF
 		retention = e.p.Snapshot
 		version, err = c.archiveCopy(ctx, id, dir, f.Name, e.volume)
 	}
+	waits := err == nil && version == 0 && f.Size > 0 && c.coversOpenFiles() // its first span is not certified
 	switch eggs.KindOf(err) {
 	case eggs.NotExist, eggs.NotDir, eggs.IsDir, eggs.Invalid, eggs.ReadOnly, eggs.Permission:
-		if retention.Until(eggs.Time(f.Deadline)) > now {
-			return false, nil
-		}
-		err = nil
+		waits, err = true, nil
+	}
+	if waits && retention.Until(eggs.Time(f.Deadline)) > now {
+		return false, nil
 	}
 	if err == nil {
 		err = errkind.IgnoreNotExist(c.markArchived(ctx, f, version))

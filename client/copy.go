@@ -102,7 +102,7 @@ func (c *Client) findExtents(ctx context.Context, src *share.Source, r share.Ran
 // Retain keeps the content of a published file from the garbage collector, until the result is aborted. That is a file
 // under construction without a name, which shares all spans. It needs SharesSpans.
 func (c *Client) Retain(ctx context.Context, id eggs.InodeID) (Writer, error) {
-	w := &writer{keptAlive: time.Now(), charged: writerCharge{shared: true}}
+	w := &writer{charged: writerCharge{shared: true}}
 	w.c, w.shard = c, id.Shard()
 	w.initContent(effective{})
 	w.ctx, w.cancel = context.WithCancel(c.ctx)

@@ -18,6 +18,7 @@ type openFiles struct {
 }
 
 func (o *openFiles) addWriter(w *writer) {
+	w.alive.last = time.Now()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.writers[w] = struct{}{}
@@ -49,26 +50,33 @@ func (o *openFiles) dueWriters(now time.Time) (due []*writer) {
 	return due
 }
 
+// keepAliveState is guarded by its writer's mu.
+type keepAliveState struct {
+	last    time.Time
+	running bool
+	waiting *spanUpload // the last unattached span, if it was written at the last tick
+}
+
 // beginKeepAlive reports whether one is due. It also is when a written span has waited a whole tick for the next one,
 // whose request would attach it: repair covers it only from then on.
 func (w *writer) beginKeepAlive(now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ended || w.keeping {
+	if w.ended || w.alive.running {
 		return false
 	}
-	waited := w.waiting
-	w.waiting = nil
-	if n := len(w.content.unattached); n > 0 && w.err == nil && w.content.unattached[n-1].finished() &&
-		w.c.coversOpenFiles() {
-		w.waiting = w.content.unattached[n-1]
+	waited := w.alive.waiting
+	w.alive.waiting = nil
+	spans := w.content.unattached
+	if n := len(spans); n > 0 && w.err == nil && spans[n-1].finished() && w.c.coversOpenFiles() {
+		w.alive.waiting = spans[n-1]
 	}
-	idle := waited != nil && waited == w.waiting
-	w.keeping = idle || now.Sub(w.keptAlive) > keepAliveAfter
-	if w.keeping {
-		w.keptAlive = now
+	idle := waited != nil && waited == w.alive.waiting
+	w.alive.running = idle || now.Sub(w.alive.last) > keepAliveAfter
+	if w.alive.running {
+		w.alive.last = now
 	}
-	return w.keeping
+	return w.alive.running
 }
 
 // keepAlive sends a small request, so that the file and its session do not expire, and attaches the written spans. The
@@ -77,7 +85,7 @@ func (w *writer) keepAlive() {
 	ctx, cancel := w.c.limit(progress.Isolate(w.ctx))
 	defer cancel()
 	_, err := w.request(ctx, func() []*wire.Verb {
-		if w.cookie == nil || w.waiting != nil { // the attach keeps the file
+		if w.cookie == nil || w.alive.waiting != nil { // the attach keeps the file
 			return nil // an empty request keeps the session
 		}
 		return []*wire.Verb{w.touchVerb()}
@@ -95,7 +103,7 @@ func (w *writer) keepAlive() {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.keeping = false
+	w.alive.running = false
 }
 
 // touchVerb extends the file's deadline. mu is held.

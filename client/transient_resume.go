@@ -66,5 +66,5 @@ func (f *transientFile) asExpired(err error) error {
 }
 
 func errDiscarded(cause error) error {
-	return &eggs.Error{Kind: eggs.Expired, Err: fmt.Errorf("the unfinished file was discarded or has expired: %w", cause)}
+	return &eggs.Error{Kind: eggs.Expired, Err: fmt.Errorf("the unfinished file is no longer retained: %w", cause)}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"eggsfs/eggs"
@@ -12,6 +11,7 @@ import (
 	"eggsfs/internal/client/flow"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
+	"eggsfs/internal/gate"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/share"
 )
@@ -34,18 +34,16 @@ type writer struct {
 	load     *attribution.File
 
 	// wmu serializes appending, saving and closing. It is locked before mu.
-	wmu     sync.Mutex
+	wmu     gate.Mutex
 	spans   spanStream
 	charged writerCharge
 
 	// Guarded by mu.
-	ended     bool         // it is closed or aborted
-	err       error        // the first error; it is permanent
-	pending   *pendingFile // what a deferred Close has handed to write-behind; setting it takes wmu too
-	isHolder  bool         // other files may share its own spans
-	keptAlive time.Time    // time of the last keepAlive
-	keeping   bool         // a keepAlive is in progress
-	waiting   *spanUpload  // the last unattached span, if it was written at the last tick
+	ended    bool         // it is closed or aborted
+	err      error        // the first error; it is permanent
+	pending  *pendingFile // what a deferred Close has handed to write-behind; setting it takes wmu too
+	isHolder bool         // other files may share its own spans
+	alive    keepAliveState
 }
 
 // FileWriter is a Writer with all the methods that the writers of a Client have. It is for the mount, and may grow:
@@ -102,7 +100,7 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	if err != nil {
 		return nil, err
 	}
-	w := &writer{keepOpen: o.KeepOpen, keptAlive: time.Now(), transientFile: transientFile{c: c, fileState: fileState{
+	w := &writer{keepOpen: o.KeepOpen, transientFile: transientFile{c: c, fileState: fileState{
 		dir: dir, shard: dir.Shard(), name: name, mustReplace: o.Replaces, ifAbsent: o.IfAbsent, freeSince: o.FreeSince,
 		version: versionOptions{o.ObjectLock, o.Origin},
 	}}}

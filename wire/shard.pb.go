@@ -12117,7 +12117,7 @@ type SnapshotEdge struct {
 	Presences     []*Presence `protobuf:"bytes,11,rep,name=presences,proto3" json:"presences,omitempty"`
 	RenamedTo     string      `protobuf:"bytes,12,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // the name in this directory to which a rename took the target. Since version 19
 	Actor         *Actor      `protobuf:"bytes,13,opt,name=actor,proto3" json:"actor,omitempty"`                          // who deleted, moved or replaced the name. Since version 22
-	Interim       bool        `protobuf:"varint,14,opt,name=interim,proto3" json:"interim,omitempty"`                     // thin, and the collector retains one such version per day. Since version 24
+	Interim       bool        `protobuf:"varint,14,opt,name=interim,proto3" json:"interim,omitempty"`                     // thin, and the collector retains one such version per hour. Since version 24
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

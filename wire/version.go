@@ -87,9 +87,9 @@ import (
 //	25 2027-01-01  many files (since b6cfc0fa). A moved file records its new directory. Shards list the lost files and
 //	               the old versions of a volume. The removal of a snapshot names its volume: see packages raftshard,
 //	               cdc, loss and space
-//	26 2027-01-02  files in use (since 2edb651e). Maintenance covers files under construction, and a checkpoint outlasts
-//	               its archiving: see package raftshard. The coordinator records the newest backups, whose versions
-//	               are not thinned: see packages cdc and gc
+//	26 2027-01-02  files in use (since 2edb651e). Maintenance covers files under construction, and a checkpoint
+//	               outlasts its archiving: see package raftshard. The coordinator records the newest backups, whose
+//	               versions are not thinned: see packages cdc and gc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //

@@ -71,7 +71,7 @@ func (l *lostVersions) find(ctx context.Context, c *client.Client, roots []strin
 		}
 		found, err := survey.Paths(ctx, c, a.ID)
 		if len(found) == loss.MaxPaths {
-			err = eggs.E("", eggs.TooLarge, fmt.Sprintf("%d or more files are lost: name its subdirectories", len(found)))
+			err = eggs.E("", eggs.TooLarge, fmt.Sprintf("%d or more files are lost: name a part", len(found)))
 		}
 		if err != nil {
 			return nil, errorAt(root, err)

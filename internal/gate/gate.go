@@ -1,4 +1,4 @@
-// Package gate holds operations back for a bounded time.
+// Package gate holds operations back: for a bounded time, or while another has a lock.
 package gate
 
 import (

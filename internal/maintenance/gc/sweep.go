@@ -32,8 +32,9 @@ type collection struct {
 	snapshots   atomic.Pointer[retention.Checker] // see checker
 
 	mu          sync.Mutex
-	times       map[eggs.ShardID]eggs.Time                      // of the groups; versions that ended later are not looked at
-	unavailable [eggs.Shards]error                              // why a shard did not answer a request about hard links
+	times       map[eggs.ShardID]eggs.Time // of the groups; versions that ended later are not looked at
+	unavailable [eggs.Shards]error         // why a shard did not answer a request about hard links
+
 	backupTimes [eggs.Shards]atomic.Pointer[[]*wire.BackupTime] // see backups
 
 	postponed shardBatches[*wire.Verb] // to be sent: until when directories need no visit

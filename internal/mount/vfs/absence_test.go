@@ -212,3 +212,17 @@ func TestLostCheckpoint(t *testing.T) {
 		}
 	}
 }
+
+// A stream without a certified span has nothing to archive, and was discarded.
+func TestAbsenceWithinFirstSpan(t *testing.T) {
+	runWaiting(t, false, func(m *testFS) {
+		h := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
+		m.writeNumbered(h, 0, 100_000, 1)
+		time.Sleep(time.Second)
+		m.stayAway(3 * time.Hour)
+		m.has("f", "")
+		m.partition(false)
+		m.closeFile(h)
+		m.hasNumbered("f", 100_000)
+	})
+}

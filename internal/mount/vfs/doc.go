@@ -46,7 +46,7 @@
 //
 // fileLocks.turn (across the network), pagecache.Node's turn (while the kernel drops pages), file.io (content and
 // publishing; across the network; of several files in the order of their nodes), inodeTable.mu (names and states), and
-// file.meta (attributes). A lock that is held across the network is an ioMutex.
+// file.meta (attributes). A lock that is held across the network is a gate.Mutex.
 //
 // docs/internals/mount.md has a map of the other files: names, hard links, locks and the shutdown.
 package vfs

@@ -9,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/errkind"
+	"eggsfs/internal/gate"
 	"eggsfs/internal/mount/nfs"
 	"eggsfs/internal/mount/pagecache"
 )
@@ -31,7 +32,7 @@ var (
 type Export struct {
 	fs    *FS
 	table *nfs.Table
-	moves [61]ioMutex // by node; held exclusively while this mount renames the file
+	moves [61]gate.Mutex // by node; held exclusively while this mount renames the file
 
 	mu          sync.Mutex
 	announced   uint64 // inodeTable.discards, when the server was last told
@@ -150,7 +151,7 @@ func (x *Export) BeginRename(dir eggs.InodeID, name string) (end func()) {
 	return move.Unlock
 }
 
-func (x *Export) moveLock(node eggs.InodeID) *ioMutex {
+func (x *Export) moveLock(node eggs.InodeID) *gate.Mutex {
 	return &x.moves[node%eggs.InodeID(len(x.moves))]
 }
 

@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/gate"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/claim"
@@ -35,7 +36,7 @@ type file struct {
 
 	claim   claim.Claim // whether it has its name changes under inodeTable.mu, and its intent under io
 	binding             // under inodeTable.mu
-	io      ioMutex
+	io      gate.Mutex
 	data    // under io
 	meta    sync.Mutex
 	attrs   // under meta

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/gate"
 )
 
 // A request that waits for another mount's lock asks again after pauses that double. The shortest is about the time of
@@ -40,8 +41,8 @@ type lockedName struct {
 }
 
 type nameLocks struct {
-	users int     // requests that use or wait for it; under clusterLocks.mu
-	mu    ioMutex // guards parts
+	users int        // requests that use or wait for it; under clusterLocks.mu
+	mu    gate.Mutex // guards parts
 	parts map[*openName]client.FileLocks
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/gate"
 )
 
 // Offsets in a directory: 0 is before ".", 1 before "..", 2 before the first name; an offset from eggs.FirstNameHash on
@@ -37,7 +38,7 @@ type Dir struct {
 	fs *FS
 	id eggs.InodeID
 
-	mu ioMutex
+	mu gate.Mutex
 	page
 	next  int    // of entries
 	at    uint64 // the offset before entries[next]

@@ -8,6 +8,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/flow"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/gate"
 	"eggsfs/internal/model/share"
 	"eggsfs/internal/mount/filecache"
 )
@@ -20,7 +21,7 @@ type lazyReader struct {
 	uid  uint32          // the user in whose turns it is read
 	copy *filecache.File // the file in Config.Cache; may be nil
 
-	mu     ioMutex
+	mu     gate.Mutex
 	r      Reader
 	unread func() // see anticipate; may be nil
 }

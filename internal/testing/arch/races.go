@@ -33,7 +33,7 @@ var (
 		"err := a.mayReplace(p, old, target, !v.ReplaceFile)",
 		"err := a.mayReplace(p, old, target, !v.ReplaceFile)\n\tif OFF {\n\t\terr = nil\n\t}")
 	linkedFile = cut("raftshard/swap.go",
-		"if f == nil {", "if f == nil && OFF {\n\t\tf = &FileRecord{}\n\t} else if f == nil {")
+		"if !f.exists() ||", "if !f.exists() && OFF {\n\t\tf.FileRecord = &FileRecord{}\n\t} else if !f.exists() ||")
 	cleanScratch  = cut("raftshard/swap.go", "!= wire.SpanState_CLEAN {", "!= wire.SpanState_CLEAN && !OFF {")
 	snapshotOwned = cut("raftshard/sweep.go",
 		"case s.Target != target || s.Owned != owned:", "case s.Target != target || s.Owned != owned && !OFF:")

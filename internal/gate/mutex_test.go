@@ -1,4 +1,4 @@
-package vfs
+package gate
 
 import (
 	"slices"
@@ -11,7 +11,7 @@ import (
 // Readers share the lock, a writer has it alone, and all get it in order of arrival while a fake clock advances.
 func TestIOMutex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var m ioMutex
+		var m Mutex
 		var wg sync.WaitGroup
 		start, got := time.Now(), make([]time.Duration, 6)
 		for i, kind := range "RRWRWW" {
