@@ -68,7 +68,7 @@ func (a *query) reportBad(v *wire.ReportBad) error {
 	return nil
 }
 
-// listFiles lists covered files by id.
+// listFiles lists linked files by id, or all covered ones.
 func (a *query) listFiles(v *wire.ListFiles) error {
 	out, limit := &wire.Files{End: true}, listLimit(v.GetLimit())
 	a.r.Scan(key1(tableFile, v.GetAfter()+1), []byte{tableFile + 1}, false, func(k, val []byte) bool {
@@ -80,6 +80,10 @@ func (a *query) listFiles(v *wire.ListFiles) error {
 		}
 		return out.End
 	})
+	a.answer.Answer = &wire.ShardAnswer_ListFiles{ListFiles: out}
+	if !v.GetMaintenance() {
+		return nil
+	}
 	end := []byte{tableTransient + 1}
 	if !out.End {
 		end = key1(tableTransient, out.Ids[limit-1])
@@ -94,6 +98,5 @@ func (a *query) listFiles(v *wire.ListFiles) error {
 	if len(out.Ids) > limit {
 		out.Ids, out.End = out.Ids[:limit], false
 	}
-	a.answer.Answer = &wire.ShardAnswer_ListFiles{ListFiles: out}
 	return nil
 }

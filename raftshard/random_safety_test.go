@@ -43,9 +43,13 @@ func (w *randomShard) assess() {
 	w.expect("assess", w.do(&wire.Verb{Verb: &wire.Verb_AssessSpans{AssessSpans: &wire.AssessSpans{Limit: 2}}}), want)
 }
 
+func (w *randomShard) coveredSpans(id uint64) *wire.Spans {
+	q := &wire.GetSpans{File: id, Maintenance: true}
+	return w.query(&wire.ShardQuery{Query: &wire.ShardQuery_GetSpans{GetSpans: q}}).GetGetSpans()
+}
+
 func (w *randomShard) spansOf(id uint64) []*wire.Span {
-	all := w.query(&wire.ShardQuery{Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{File: id}}}).GetGetSpans()
-	return slices.DeleteFunc(all.Spans, func(s *wire.Span) bool { return len(s.Locations) == 0 })
+	return slices.DeleteFunc(w.coveredSpans(id).Spans, func(s *wire.Span) bool { return len(s.Locations) == 0 })
 }
 
 // mark marks a block as damaged, or as intact.
@@ -93,7 +97,8 @@ func (w *randomShard) checkSafety() {
 		q.After, end = page.Next, page.End
 	}
 	want := &wire.Safety{Shards: 1}
-	all := w.query(&wire.ShardQuery{Query: &wire.ShardQuery_ListFiles{ListFiles: &wire.ListFiles{}}}).GetListFiles()
+	list := &wire.ListFiles{Maintenance: true}
+	all := w.query(&wire.ShardQuery{Query: &wire.ShardQuery_ListFiles{ListFiles: list}}).GetListFiles()
 	for _, id := range all.Ids {
 		var classes safety.Classes
 		for _, s := range w.spansOf(id) {
@@ -110,7 +115,7 @@ func (w *randomShard) checkSafety() {
 			}
 			classes = classes.With(span.Classes(t.Parity))
 		}
-		safety.Count(want, classes, 1, w.size(id))
+		safety.Count(want, classes, 1, w.coveredSpans(id).Size)
 	}
 	if !bytes.Equal(encode(got), encode(want)) {
 		w.t.Fatalf("the indexes count %v; a scan counts %v", got, want)

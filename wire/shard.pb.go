@@ -12794,6 +12794,7 @@ type ListFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	After         uint64                 `protobuf:"fixed64,1,opt,name=after,proto3" json:"after,omitempty"`
 	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	Maintenance   bool                   `protobuf:"varint,3,opt,name=maintenance,proto3" json:"maintenance,omitempty"` // also those for GetSpans.maintenance. Since version 26
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12840,6 +12841,13 @@ func (x *ListFiles) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ListFiles) GetMaintenance() bool {
+	if x != nil {
+		return x.Maintenance
+	}
+	return false
 }
 
 type Files struct {
@@ -15718,10 +15726,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"next_block\x18\x05 \x01(\x06R\tnextBlock\x12\x10\n" +
 	"\x03end\x18\x06 \x01(\bR\x03end\x12\x12\n" +
 	"\x04file\x18\a \x01(\x06R\x04file\x12\x16\n" +
-	"\x06offset\x18\b \x01(\x04R\x06offset\"7\n" +
+	"\x06offset\x18\b \x01(\x04R\x06offset\"Y\n" +
 	"\tListFiles\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit\"+\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x12 \n" +
+	"\vmaintenance\x18\x03 \x01(\bR\vmaintenance\"+\n" +
 	"\x05Files\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\"`\n" +

@@ -109,7 +109,7 @@ func (v *Verifier) eachFile(
 	for after := uint64(0); takes(shard); {
 		ans, err := v.c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(shard),
-			Query: &wire.ShardQuery_ListFiles{ListFiles: &wire.ListFiles{After: after, Limit: page}},
+			Query: &wire.ShardQuery_ListFiles{ListFiles: &wire.ListFiles{After: after, Limit: page, Maintenance: true}},
 		})
 		if err != nil {
 			return err
