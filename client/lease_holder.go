@@ -17,7 +17,7 @@ type holder struct {
 	c        *Client
 	layer    *leased
 	id       uint64
-	cache    *lease.Cache[Attr]
+	cache    any // see cacheOf
 	replaced sync.Once
 
 	mu      sync.Mutex
@@ -25,6 +25,10 @@ type holder struct {
 	subdirs subdirScan
 	misses  lru.Cache[eggs.InodeID, *missedDir]
 }
+
+// cacheOf returns a holder's cache. No field or method of Client leads to that generic type, or Go would compile all
+// its methods again in each package that uses a Client.
+func cacheOf(h *holder) *lease.Cache[Attr] { return h.cache.(*lease.Cache[Attr]) }
 
 func newHolder(l *leased) *holder {
 	return &holder{
@@ -38,7 +42,7 @@ func newHolder(l *leased) *holder {
 // recalls the new leases like another client's change.
 func (h *holder) replace() {
 	h.replaced.Do(func() {
-		h.cache.Close()
+		cacheOf(h).Close()
 		h.layer.holder.CompareAndSwap(h, newHolder(h.layer))
 		h.c.spawn(func() {
 			h.layer.dirty.awaitHolder(h)
@@ -94,9 +98,9 @@ func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 	}
 	b.Holder, b.Client = h.id, h.c.registrations.Client()
 	b.Spans = b.Name != "" && h.c.reads.WantsSpan()
-	q := h.cache.Begin()
+	q := cacheOf(h).Begin()
 	answer := func() wire.Message {
-		h.cache.Resend(&q)
+		cacheOf(h).Resend(&q)
 		return newShardAnswer()
 	}
 	msg, err := h.c.rpc.Query(ctx, dir.Shard().Group(), wire.MethodShardQuery,
@@ -112,17 +116,17 @@ func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 	}
 	if err == nil && got.GetDir() != nil && got.Lease == nil {
 		a := attrOf(got.Dir)
-		h.cache.Denied(q, b.Dir, &a)
+		cacheOf(h).Denied(q, b.Dir, &a)
 		return got, nil
 	}
 	if err != nil || got == nil {
-		h.cache.End(q)
+		cacheOf(h).End(q)
 		if eggs.KindOf(err) == eggs.Invalid && ans != nil { // leadership has moved to an older node
 			return nil, nil
 		}
 		return got, err
 	}
-	h.cache.Granted(q, epochOf(dir.Shard(), got.Lease), leaseReply(b, got))
+	cacheOf(h).Granted(q, epochOf(dir.Shard(), got.Lease), leaseReply(b, got))
 	return got, nil
 }
 

@@ -144,12 +144,12 @@ func (n *leaseNode) watch() {
 
 // applyRecall invalidates the cache, before pending changes are flushed. A new leader's first recall names no inodes.
 func (h *holder) applyRecall(r *wire.Recall) {
-	h.cache.Seal(r.Group, r.Term)
+	cacheOf(h).Seal(r.Group, r.Term)
 	if r.Read != 0 {
-		h.cache.RecallChanged(r.Inodes, func(a *Attr) { a.Atime = max(a.Atime, eggs.Time(r.Read)) })
+		cacheOf(h).RecallChanged(r.Inodes, func(a *Attr) { a.Atime = max(a.Atime, eggs.Time(r.Read)) })
 		return
 	}
-	h.cache.Recall(r.Inodes)
+	cacheOf(h).Recall(r.Inodes)
 }
 
 // acknowledge confirms a recall to the node. Acknowledgements that accumulate meanwhile are sent together.
@@ -213,11 +213,11 @@ func (h *holder) keepAlive(ctx context.Context, groups map[eggs.GroupID]bool) {
 		if n := h.node(g); n != nil && !nodes[n] {
 			nodes[n] = true
 			h.c.spawn(func() {
-				q := h.cache.Begin()
-				defer h.cache.End(q)
+				q := cacheOf(h).Begin()
+				defer cacheOf(h).End(q)
 				kept := n.keep(ctx, &wire.KeepLeases{})
 				for _, k := range kept.GetGroups() {
-					h.cache.Renewed(q, lease.Epoch{Group: k.Group, Term: k.Term, Generation: k.Generation})
+					cacheOf(h).Renewed(q, lease.Epoch{Group: k.Group, Term: k.Term, Generation: k.Generation})
 				}
 				if len(kept.GetUnanswered()) > 0 { // a recall may have been lost
 					h.renew(ctx, g)
@@ -256,19 +256,19 @@ func (n *leaseNode) renewAll(done chan struct{}) {
 	ok := false
 	q := &wire.KeepLeases{}
 	for range lookupTries {
-		req := n.h.cache.Begin()
+		req := cacheOf(n.h).Begin()
 		sent := time.Now()
 		kept := n.keep(n.ctx, q)
 		n.late.Store(time.Since(sent) >= lease.Trust)
 		if kept == nil {
-			n.h.cache.End(req)
+			cacheOf(n.h).End(req)
 			break
 		}
 		ok = true
 		leased := map[uint32]bool{}
 		for _, k := range kept.Groups {
 			leased[k.Group] = true
-			n.h.cache.Renewed(req, lease.Epoch{Group: k.Group, Term: k.Term, Generation: k.Generation})
+			cacheOf(n.h).Renewed(req, lease.Epoch{Group: k.Group, Term: k.Term, Generation: k.Generation})
 		}
 		q = &wire.KeepLeases{}
 		for _, r := range kept.Unanswered {
@@ -277,7 +277,7 @@ func (n *leaseNode) renewAll(done chan struct{}) {
 			n.h.layer.dirty.flushRecalled(n.h, r)
 			q.Answered = append(q.Answered, &wire.Recall{Group: r.Group, Term: r.Term, Number: r.Number})
 		}
-		n.h.cache.End(req)
+		cacheOf(n.h).End(req)
 		if len(q.Answered) == 0 {
 			n.dropOthers(leased)
 			break
@@ -294,7 +294,7 @@ func (n *leaseNode) dropOthers(leased map[uint32]bool) {
 	cluster := n.h.c.rpc.Map()
 	for g := range uint32(eggs.Shards) {
 		if !leased[g] && n.h.c.rpc.Leader(cluster, eggs.GroupID(g)) == n.id {
-			n.h.cache.Void(g)
+			cacheOf(n.h).Void(g)
 		}
 	}
 }

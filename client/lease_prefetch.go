@@ -41,7 +41,7 @@ func (h *holder) subdirMissed(dir eggs.InodeID, after uint64) {
 			h.subdirs.leasing = false
 			h.mu.Unlock()
 		}()
-		list, _, state, _ := h.cache.List(uint64(dir), after, subdirWindow)
+		list, _, state, _ := cacheOf(h).List(uint64(dir), after, subdirWindow)
 		if state != lease.Hit {
 			return
 		}
@@ -80,7 +80,7 @@ func (h *holder) nameMissed(dir eggs.InodeID) {
 	}
 	m.names += want
 	m.listing = h.c.spawn(func() {
-		if after, more := h.cache.Listed(uint64(dir)); more {
+		if after, more := cacheOf(h).Listed(uint64(dir)); more {
 			ctx, cancel := h.c.limit(h.c.ctx)
 			defer cancel()
 			b := &wire.Browse{Dir: uint64(dir), After: after, Limit: uint32(want)}

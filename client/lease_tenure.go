@@ -17,7 +17,7 @@ func (c *Client) LeaseTenure(ctx context.Context, dir eggs.InodeID) (tenure uint
 	}
 	h := c.leased.holder.Load()
 	if !h.hit(ctx, dir, func() (state lease.State, left time.Duration) {
-		tenure, state, left = h.cache.Tenure(uint64(dir))
+		tenure, state, left = cacheOf(h).Tenure(uint64(dir))
 		return state, left
 	}) {
 		return 0

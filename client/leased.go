@@ -51,7 +51,7 @@ func (l *leased) lookupName(ctx context.Context, dir eggs.InodeID, name string) 
 	h := l.holder.Load()
 	e, err := l.findName(ctx, h, dir, name)
 	if err == nil && e.Attr == nil && e.Target.IsDir() {
-		if _, state, _ := h.cache.Attr(uint64(e.Target)); state == lease.Miss {
+		if _, state, _ := cacheOf(h).Attr(uint64(e.Target)); state == lease.Miss {
 			h.subdirMissed(dir, e.Cursor)
 		}
 	}
@@ -63,7 +63,7 @@ func (l *leased) findName(ctx context.Context, h *holder, dir eggs.InodeID, name
 	var cached lease.Entry[Attr]
 	hash := eggs.NameHash(name)
 	if h.hit(ctx, dir, func() (state lease.State, left time.Duration) {
-		cached, state, left = h.cache.Lookup(uint64(dir), name, hash)
+		cached, state, left = cacheOf(h).Lookup(uint64(dir), name, hash)
 		return state, left
 	}) {
 		if cached.Target == 0 {
@@ -103,7 +103,7 @@ func entryFrom(e lease.Entry[Attr]) Entry {
 
 func (l *leased) cachedDir(dir eggs.InodeID, name string) eggs.InodeID {
 	h := l.holder.Load()
-	e, state, left := h.cache.Lookup(uint64(dir), name, eggs.NameHash(name))
+	e, state, left := cacheOf(h).Lookup(uint64(dir), name, eggs.NameHash(name))
 	if id := eggs.InodeID(e.Target); state == lease.Hit && id.IsDir() {
 		h.renewSoon(dir.Shard().Group(), left)
 		return id
@@ -113,7 +113,7 @@ func (l *leased) cachedDir(dir eggs.InodeID, name string) eggs.InodeID {
 
 func (l *leased) cachedEntry(dir eggs.InodeID, name string) (Entry, bool) {
 	h := l.holder.Load()
-	e, state, left := h.cache.Lookup(uint64(dir), name, eggs.NameHash(name))
+	e, state, left := cacheOf(h).Lookup(uint64(dir), name, eggs.NameHash(name))
 	if state != lease.Hit || e.Target == 0 {
 		return Entry{}, false
 	}
@@ -123,7 +123,7 @@ func (l *leased) cachedEntry(dir eggs.InodeID, name string) (Entry, bool) {
 
 // cachedAttr returns the attributes of an inode if a valid lease covers them.
 func (l *leased) cachedAttr(id eggs.InodeID) (Attr, bool) {
-	a, state, _ := l.holder.Load().cache.Attr(uint64(id))
+	a, state, _ := cacheOf(l.holder.Load()).Attr(uint64(id))
 	return a, state == lease.Hit
 }
 
@@ -131,7 +131,7 @@ func (l *leased) cachedAttr(id eggs.InodeID) (Attr, bool) {
 func (l *leased) stat(ctx context.Context, id eggs.InodeID) (a Attr, err error) {
 	h := l.holder.Load()
 	if h.hit(ctx, id, func() (state lease.State, left time.Duration) {
-		a, state, left = h.cache.Attr(uint64(id))
+		a, state, left = cacheOf(h).Attr(uint64(id))
 		return state, left
 	}) {
 		return a, nil
@@ -153,7 +153,7 @@ func (l *leased) statMany(ctx context.Context, ids []eggs.InodeID) ([]Attr, erro
 	var dirs, rest []int
 	var restIDs []eggs.InodeID
 	for i, id := range ids {
-		switch a, state, _ := h.cache.Attr(uint64(id)); {
+		switch a, state, _ := cacheOf(h).Attr(uint64(id)); {
 		case state == lease.Hit:
 			out[i] = a
 		case id.IsDir() && len(dirs) < maxLeaseBatch:
@@ -186,7 +186,7 @@ func (l *leased) readDir(ctx context.Context, dir eggs.InodeID, after uint64, li
 	var end bool
 	h := l.holder.Load()
 	if h.hit(ctx, dir, func() (state lease.State, left time.Duration) {
-		cached, end, state, left = h.cache.List(uint64(dir), after, limit)
+		cached, end, state, left = cacheOf(h).List(uint64(dir), after, limit)
 		return state, left
 	}) {
 		a, err := l.stat(ctx, dir)
@@ -255,18 +255,28 @@ func (l *leased) transact(ctx context.Context, r *wire.CdcRequest) (*wire.CdcRep
 // localChange is a change by this client that the cache tracks until its reply arrives.
 type localChange struct {
 	holder *holder
-	*lease.LocalChange[Attr]
-	ack *registration.Acknowledgement // nil unless write-behind has applied it
+	trackedChange
+	request *lease.Request
+	ack     *registration.Acknowledgement // nil unless write-behind has applied it
+}
+
+// trackedChange is a lease.LocalChange. See cacheOf for the reason.
+type trackedChange interface {
+	End(*lease.Outcome[Attr])
+	EndTransaction(lease.Entry[Attr], func(Attr) *Attr)
+	Touched() []lease.Touch
+	Dir() uint64
 }
 
 // beginChange must be called before a change is sent.
 func (l *leased) beginChange(touched []lease.Touch) *localChange {
 	h := l.holder.Load()
-	return &localChange{h, h.cache.Change(touched), nil}
+	change := cacheOf(h).Change(touched)
+	return &localChange{h, change, &change.Request, nil}
 }
 
 // sending is called before each attempt of the request.
-func (o *localChange) sending() { o.holder.cache.Resend(&o.Request) }
+func (o *localChange) sending() { cacheOf(o.holder).Resend(o.request) }
 
 // end updates the cache from the lease in a shard's reply, which may be nil.
 func (o *localChange) end(shard eggs.ShardID, granted *wire.Lease, err error) {

@@ -33,7 +33,7 @@ func (c *Client) newReads() *fileread.Client {
 
 // cachedListing implements fileread.Config.Listing.
 func (c *Client) cachedListing(dir eggs.InodeID, limit int) []fileread.Listed {
-	cached, end, _, _ := c.leased.holder.Load().cache.List(uint64(dir), 0, limit)
+	cached, end, _, _ := cacheOf(c.leased.holder.Load()).List(uint64(dir), 0, limit)
 	if !end {
 		return nil
 	}

@@ -44,6 +44,6 @@ func (c *Client) cachedAtime(id eggs.InodeID) eggs.Time {
 	if c.leased == nil {
 		return 0
 	}
-	a, _, _ := c.leased.holder.Load().cache.Attr(uint64(id))
+	a, _, _ := cacheOf(c.leased.holder.Load()).Attr(uint64(id))
 	return a.Atime
 }

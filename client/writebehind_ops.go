@@ -19,8 +19,8 @@ type cacheUpdate func(*holder) (*lease.LocalChange[Attr], lease.State)
 // applyLocally applies a change to the cache, if this client has or can get an exclusive lease on the directory. It
 // then calls queue, which adds the change's operation. Both callbacks run in one critical section of b.mu, so
 // operations are queued in the order in which the cache has applied them.
-func (b *writeBehind) applyLocally(
-	ctx context.Context, dir eggs.InodeID, apply cacheUpdate, queue func(*localChange),
+func applyLocally(
+	ctx context.Context, b *writeBehind, dir eggs.InodeID, apply cacheUpdate, queue func(*localChange),
 ) (applied bool, err error) {
 	if ok, err := b.admit(ctx, dir.Shard().Group()); !ok {
 		return false, err
@@ -31,13 +31,13 @@ func (b *writeBehind) applyLocally(
 	}
 	for range lookupTries {
 		h := b.holder.Load()
-		if _, state, left := h.cache.Attr(uint64(dir)); state == lease.Hit {
+		if _, state, left := cacheOf(h).Attr(uint64(dir)); state == lease.Hit {
 			h.renewSoon(dir.Shard().Group(), left-renewEvery) // the lease must last until renewLoop renews it
 		}
 		b.mu.Lock()
 		o, state := apply(h)
 		if o != nil {
-			queue(&localChange{h, o, ack})
+			queue(&localChange{h, o, &o.Request, ack})
 		}
 		b.mu.Unlock()
 		if o != nil {
@@ -57,7 +57,7 @@ func (b *writeBehind) leaseExclusively(ctx context.Context, h *holder, dir eggs.
 		return false
 	}
 	_, err := h.browse(ctx, &wire.Browse{Dir: uint64(dir), Limit: 1, Exclusive: true})
-	return err == nil && h.cache.CanApplyLocally(uint64(dir))
+	return err == nil && cacheOf(h).CanApplyLocally(uint64(dir))
 }
 
 // touchTimes returns a directory's attributes after a change of its entries. The shard keeps the new times.
@@ -117,8 +117,8 @@ func (b *writeBehind) tryLink(ctx context.Context, o linkOffer, handOver func() 
 	}
 	var p *pendingFile
 	var barrier backlog.Barrier
-	_, err := b.applyLocally(ctx, o.dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
-		return h.cache.ApplyLocally(uint64(o.dir), []string{o.name}, func(now []lease.Entry[Attr], dir Attr) *plan {
+	_, err := applyLocally(ctx, b, o.dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
+		return cacheOf(h).ApplyLocally(uint64(o.dir), []string{o.name}, func(now []lease.Entry[Attr], dir Attr) *plan {
 			replaced := eggs.InodeID(now[0].Target)
 			taken := replaced.IsDir() || replaced.Kind() == eggs.KindSymlink
 			taken = taken || replaced != 0 && o.exclusive || o.replaces != 0 && replaced != o.replaces
@@ -169,8 +169,8 @@ func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string,
 	var file eggs.InodeID
 	var after *Attr
 	var barrier backlog.Barrier
-	applied, err := b.applyLocally(ctx, dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
-		return h.cache.ApplyLocally(uint64(dir), []string{name}, func(now []lease.Entry[Attr], d Attr) *plan {
+	applied, err := applyLocally(ctx, b, dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
+		return cacheOf(h).ApplyLocally(uint64(dir), []string{name}, func(now []lease.Entry[Attr], d Attr) *plan {
 			file = eggs.InodeID(now[0].Target)
 			if d.Removed || file == 0 || file.IsDir() || target != 0 && target != file {
 				return nil // the shard returns the error
@@ -216,8 +216,8 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 	var file, replaced eggs.InodeID
 	var after *Attr
 	var barrier backlog.Barrier
-	applied, err := b.applyLocally(ctx, dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
-		return h.cache.ApplyLocally(uint64(dir), []string{from, to}, func(now []lease.Entry[Attr], d Attr) *plan {
+	applied, err := applyLocally(ctx, b, dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
+		return cacheOf(h).ApplyLocally(uint64(dir), []string{from, to}, func(now []lease.Entry[Attr], d Attr) *plan {
 			file, replaced = eggs.InodeID(now[0].Target), eggs.InodeID(now[1].Target)
 			isFile := file != 0 && !file.IsDir()
 			if d.Removed || !isFile || replaced.IsDir() || !b.mayDisplace(dir, &now[1], 0, &barrier) {
@@ -277,8 +277,8 @@ func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested Se
 	if b.amend(id, s, change, &a) {
 		return a, nil
 	}
-	applied, err := b.applyLocally(ctx, id, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
-		o, state := h.cache.ApplyAttrLocally(uint64(id), change)
+	applied, err := applyLocally(ctx, b, id, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
+		o, state := cacheOf(h).ApplyAttrLocally(uint64(id), change)
 		if state == lease.Miss && !id.IsDir() {
 			state = lease.Hit // a lease of its directory would not help
 		}
@@ -312,7 +312,7 @@ func (b *writeBehind) amend(id eggs.InodeID, s SetAttr, change func(Attr) *Attr,
 	defer b.mu.Unlock()
 	op := b.last[lease.Touch{Inode: uint64(id)}]
 	open := op != nil && op.file == id && !op.sent && !op.followed && (op.created != nil || op.set != nil)
-	if !open || !op.local.holder.cache.Amend(uint64(id), change) {
+	if !open || !cacheOf(op.local.holder).Amend(uint64(id), change) {
 		return false
 	}
 	if op.created != nil {

@@ -15,7 +15,7 @@ import (
 // group is a raft group of one voter that always leads.
 type group struct {
 	w       *World
-	state   *statestore.Group
+	state   groupState
 	applied chan struct{} // signals an entry to World.Shard
 
 	mu     sync.Mutex
@@ -151,4 +151,11 @@ func (w *World) Freeze() (thaw func()) {
 		w.thaw.Store(nil)
 		close(over)
 	}
+}
+
+// groupState is a statestore.Group. No field of World leads to Pebble, or Go would compile Pebble's generic types again
+// for the tests of each package.
+type groupState interface {
+	ApplyBatch([]*raft.Log) []any
+	View() statestore.View
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -49,7 +50,7 @@ type World struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
-	state   *statestore.Store
+	state   io.Closer // a statestore.Store: see groupState
 	keys    *KeyCount
 	skew    atomic.Int64 // how far the groups' clock is ahead
 	recalls atomic.Int64
@@ -188,7 +189,7 @@ func (w *World) group(id eggs.GroupID, m statestore.Machine) *group {
 	if w.keys != nil {
 		m = countedMachine{m, w.keys}
 	}
-	gs, err := w.state.Group(id, m)
+	gs, err := w.state.(*statestore.Store).Group(id, m)
 	if err != nil {
 		panic(err)
 	}
