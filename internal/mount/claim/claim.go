@@ -78,6 +78,9 @@ type State struct {
 // HasName reports whether the file can be published.
 func (s State) HasName() bool { return s.Standing <= Pending }
 
+// Exists reports whether it has a name, even one that this mount has not found.
+func (s State) Exists() bool { return s.HasName() || s.Standing == MovedAway }
+
 // IsOrphan reports whether it has lost its name otherwise than by a call on this mount.
 func (s State) IsOrphan() bool { return s.Standing >= Removed }
 

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/leasing"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -52,7 +53,7 @@ func (f *file) catchUp(ctx context.Context, relocked bool) error {
 		}
 	}
 	if locked && !f.state.unpublished() { // the lock orders its writes, which build on this version
-		f.setStage(inPlace)
+		f.lease.SetStage(leasing.InPlace)
 	}
 	c.lockedChange = c.lockedChange || locked
 	return err

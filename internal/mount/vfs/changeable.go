@@ -8,7 +8,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
-	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/spool"
@@ -19,8 +18,6 @@ import (
 type changeable struct {
 	*file
 	lockUse
-	behind        bool         // other holders may have published bytes that the lease now covers
-	unlocated     bool         // and the file may have left the lease's directory
 	outranks      eggs.InodeID // a version of another replacement, which has not ended this one
 	overwrites    bool         // the changes replace another mount's version whole
 	indeterminate []indeterminateCommit
@@ -47,7 +44,7 @@ func (f *changeable) onFirstChange(e closing.Event) error {
 	}
 	f.setBase(f.currentAttr())
 	f.overwrites, f.lockedChange = false, f.isLocked()
-	f.leasedOn = f.id
+	f.lease.BeginChanges(f.id)
 	if e == closing.Truncate { // nothing of the last version is part of the next one
 		f.body.Reset()
 		return nil
@@ -73,7 +70,7 @@ func (f *changeable) afterLastWriter() {
 		f.settle(pagecache.Release)
 	}
 	if !f.state.unpublished() {
-		f.endLease()
+		f.lease.End()
 	}
 }
 
@@ -109,7 +106,7 @@ func (f *changeable) commit() error {
 	if err := f.recoverName(); err != nil {
 		return err
 	}
-	if s := f.info(); !s.HasName() && s.Standing != claim.MovedAway {
+	if s := f.info(); !s.Exists() {
 		return f.orphanError()
 	}
 	start := time.Now()
@@ -161,7 +158,7 @@ func (f *changeable) beforeRename() error {
 	case err != nil || !s.HasName() || s.ended:
 	case s.id != 0:
 		_, err = f.locate(f.fs.ctx)
-	case f.lease.Load() != nil && s.unpublished:
+	case f.lease.Exists() && s.unpublished:
 		err = f.checkNewName(f.fs.ctx)
 	}
 	return err

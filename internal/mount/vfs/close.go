@@ -41,7 +41,7 @@ func (f *file) flush(h *Handle, pid uint32) (err error) {
 		if f.hasName() && f.state.unpublished() { // it must be gone when close(2) returns; RELEASE keeps the content
 			f.unlink(claim.Incomplete)
 		}
-		f.releaseLease()
+		f.lease.Release(f.fs.ctx)
 	}
 	return f.err
 }
@@ -91,7 +91,7 @@ func (f *file) dropHandle() {
 	if !f.fs.inodes.remove(f) {
 		return
 	}
-	f.endLease()
+	f.lease.End()
 	if f.refused || s.unpublished && (s.HasName() || s.IsOrphan()) {
 		f.archiveUnfinished()
 	}

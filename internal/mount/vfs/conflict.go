@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/mount/claim"
+	"eggsfs/internal/mount/leasing"
 	"eggsfs/internal/mount/spool"
 )
 
@@ -34,18 +35,6 @@ var (
 func isUnmergeable(err error) bool {
 	e, _ := errors.AsType[*eggs.Error](err)
 	return e != nil && (e.Err == errLocalLocks || e.Err == errTooManyRanges || e.Err == errDenied)
-}
-
-// lostLeaseElsewhere reports whether the lease is in a directory that the file has left, and has ended. No fence
-// refuses the link then. The call follows the lookup of the version to replace, so the link's condition covers a later
-// eviction. io is held.
-func (f *changeable) lostLeaseElsewhere() (bool, error) {
-	l := f.lease.Load()
-	if l == nil || l.State().Dir == f.info().at.dir {
-		return false, nil
-	}
-	l.Doubt()
-	return isLost(f.fs.ctx, l)
 }
 
 // lostRace reports whether a publish was refused because the name has another file by now, or the anchor none.
@@ -111,7 +100,7 @@ func (f *changeable) rebase(theirs *client.Attr, locked bool) error {
 	if err := f.checkRank(f.fs.ctx); err != nil || !f.hasName() {
 		return err
 	}
-	whole := f.stage == replacing
+	whole := f.lease.Is(leasing.Replacing)
 	var err error
 	if !f.mergesExactly() {
 		whole, err = f.replacesWhole(theirs)
@@ -161,7 +150,7 @@ func (f *changeable) replay(theirs *client.Attr) error {
 	}
 	f.dropWriter() // it may have bytes of the old content
 	defer f.contentMoved(f.body.Size())
-	f.setStage(inPlace)
+	f.lease.SetStage(leasing.InPlace)
 	f.body.Replay(&f.changes, f.fs.openReader(theirs.ID, f.user), theirs.Size)
 	_ = f.body.Load(f.wholeSize()) // it only saves requests; whoever needs the bytes gets the error
 	f.touch()
@@ -198,9 +187,9 @@ func (f *changeable) resolveIndeterminate() (committed bool, err error) {
 		f.indeterminate, f.changes, f.overwrites = nil, x.later, false
 		f.setFirst(nodeOf(&a))
 		f.setVersion(&a)
-		f.leasedOn = a.ID
-		if !f.hasRivals() {
-			f.setStage(inPlace)
+		f.lease.BeginChanges(a.ID)
+		if !f.lease.HasRivals() {
+			f.lease.SetStage(leasing.InPlace)
 		}
 		return true, nil
 	}

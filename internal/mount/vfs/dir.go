@@ -277,7 +277,7 @@ func (fs *FS) renameNew(ctx context.Context, c Caller, f *file, to dentry, noRep
 	}
 	err = errkind.IgnoreNotExist(err)
 	if err == nil {
-		f.releaseLease()
+		f.lease.Release(f.fs.ctx)
 	}
 	if leases := fs.writeLeases(); err == nil && noReplace && leases != nil { // that wait may outlast the reservation
 		err = leases.ConfirmName(ctx, to.dir, to.name)
@@ -357,7 +357,7 @@ func (list lockedFiles) moveRegistrations(from, to dentry) {
 func (list lockedFiles) unlock() {
 	for _, f := range list {
 		if !f.hasName() {
-			f.releaseLease()
+			f.lease.Release(f.fs.ctx)
 			f.unreserve()
 		}
 		f.io.Unlock()

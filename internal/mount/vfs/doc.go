@@ -9,7 +9,8 @@
 // write-once file gets a private one (overwrite.go), so that its readers keep their size and pages. That takes ESTALE
 // and a second OPEN. A new file is a draft until it is opened.
 //
-// Change (file.go). Each change needs the write lease (lease.go) and free space (space.go), and goes to a spool.File.
+// Change (file.go). Each change needs free space (space.go) and the write lease (lease.go), and goes to a spool.File.
+// leasing.Holder has the lease, and says which version the changes may replace.
 //
 // Close (close.go). closing.Tracker finds out who still writes, and turns a FLUSH or RELEASE into an event. This table
 // (state.go) decides when the file is published, after which it is clean:

@@ -15,6 +15,7 @@ import (
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/closing"
+	"eggsfs/internal/mount/leasing"
 	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/spool"
@@ -59,8 +60,8 @@ type binding struct {
 // data is a file's content, and what publishing it takes.
 type data struct {
 	openers
-	leasing
 
+	lease     leasing.Holder
 	body      spool.File
 	err       error  // why the content is lost
 	writer    Writer // of what will be published; nil after a publish
@@ -72,7 +73,8 @@ type data struct {
 	refused   bool   // the publish has failed for good, and the content is not archived yet
 	reported  bool   // the last close(2) has failed, and nothing was written since
 	charge    *client.Charge
-	counted   linkSize // as resizeLink has reported it
+	counted   linkSize     // as resizeLink has reported it
+	joins     eggs.InodeID // the first version of a new changeable file, if a rival has published that
 
 	// How it was written. This is recorded for write-once files, too, since they may become changeable.
 	changes   spool.Changes // since the last version

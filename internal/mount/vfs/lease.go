@@ -3,7 +3,6 @@ package vfs
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -11,44 +10,12 @@ import (
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/claim"
+	"eggsfs/internal/mount/leasing"
 	"eggsfs/internal/mount/pagecache"
 )
 
 var errLeaseLost = eggs.E("", eggs.Conflict,
 	"this mount was evicted, and another one has written or replaced the file since")
-
-// leasing is a file's write lease, and what the mount has done under it. file.io guards it.
-type leasing struct {
-	lease atomic.Pointer[registration.Lease] // may be nil, and may be read without a lock
-	stage stage
-	// leasedOn is the newest version that is known to precede the unpublished changes. Any later one conflicts with
-	// them, unless the lease has held meanwhile.
-	leasedOn eggs.InodeID
-
-	// Write-once files.
-	written   bool // it has content that the lease protects
-	retaken   bool // the lease is not the first one, which an eviction has ended
-	unrelated bool // another file had the name by the time of the lease
-
-	// inPlaceBefore is LeaseState.InPlace at the last truncation to nothing, less what earlier leases have counted
-	// since.
-	inPlaceBefore int64
-
-	// Changeable files.
-	grants  uint64       // of the lease, as last seen
-	recalls int          // of ranges to write, since the last publish
-	joins   eggs.InodeID // the first version of a new file, if a rival has published that
-}
-
-// stage says whether the unpublished content is a replacement: it began empty, and was first written at offset 0
-// without O_APPEND. Replacements on several mounts are not merged. The last one to begin wins.
-type stage uint8
-
-const (
-	inPlace   stage = iota
-	undecided       // it was created or truncated to nothing, and has not been written since
-	replacing
-)
 
 // access is what a request is about to do to the content.
 type access struct {
@@ -94,10 +61,7 @@ func (f *file) authorize(ctx context.Context, a access) error {
 	if a.end < a.off || f.fs.writeLeases() == nil { // the spool refuses an offset that overflows
 		return nil
 	}
-	for f.err == nil {
-		if s := f.info(); !s.HasName() || s.ended {
-			break
-		}
+	for s := f.info(); f.err == nil && s.HasName() && !s.ended; s = f.info() {
 		q, err := f.mode().checkLease(ctx, a)
 		if q != nil {
 			q.UID, q.ReadOnly = a.by.UID, a.kind == accessRead && !a.by.h.mayWrite()
@@ -117,8 +81,8 @@ func (f *file) authorize(ctx context.Context, a access) error {
 // recall waits for it. io is held.
 func (f *file) authorizeWrite(a access, writeback bool) error {
 	if writeback && f.isChangeable() {
-		if f.stage == undecided {
-			f.setStage(inPlace)
+		if f.lease.Is(leasing.Undecided) {
+			f.lease.SetStage(leasing.InPlace)
 		}
 		return nil
 	}
@@ -149,7 +113,7 @@ func (f *file) authorizeRead(by origin, off int64, n int) error {
 
 // acquire waits for rights. io is held, and is released meanwhile, so that the mount can answer recalls.
 func (f *file) acquire(ctx context.Context, q writelease.Request, a access) error {
-	l := f.lease.Load()
+	l := f.lease.Lease()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer f.fs.Pages().Waits.Add(f.node, a.pages, a.by.PID, cancel)()
@@ -164,8 +128,8 @@ func (f *file) acquire(ctx context.Context, q writelease.Request, a access) erro
 
 // accessError returns the error of an access that has got no lease, or nil if it needs none after all. io is held.
 func (f *file) accessError(ctx context.Context, a access, err error) error {
-	if f.stage == undecided {
-		f.setStage(undecided)
+	if f.lease.Is(leasing.Undecided) {
+		f.lease.SetStage(leasing.Undecided)
 	}
 	at, kind := f.info().at, eggs.KindOf(err)
 	switch refused := errors.Is(err, registration.ErrRefused); {
@@ -194,36 +158,19 @@ func (f *file) accessError(ctx context.Context, a access, err error) error {
 
 // stageFor returns the stage in which a handle, which may be nil, finds the file. A file without changes becomes a
 // replacement only through a handle that has emptied it. io is held.
-func (f *file) stageFor(h *Handle) stage {
+func (f *file) stageFor(h *Handle) leasing.Stage {
 	if f.state.unpublished() || h != nil && h.emptied {
-		return f.stage
+		return f.lease.History().Stage
 	}
-	return inPlace
-}
-
-// setStage changes the stage. Only a replacement has a start time. io is held.
-func (f *file) setStage(s stage) {
-	f.stage = s
-	if l := f.lease.Load(); l != nil && s != replacing {
-		l.SetBegun(0)
-	}
+	return leasing.InPlace
 }
 
 // setEmptied follows a truncation to nothing that may begin a replacement. h may be nil. io is held.
 func (f *file) setEmptied(h *Handle) {
-	f.setStage(undecided)
-	f.written = false
+	f.lease.SetStage(leasing.Undecided)
 	if h != nil {
 		h.emptied = true
 	}
-}
-
-// mayReplace reports whether a replacement may write. Beside others it first needs its start time from the shard.
-func mayReplace(l *registration.Lease, s registration.LeaseState) bool {
-	if s.Begun == 0 {
-		l.SetBegun(writelease.BeginsNow)
-	}
-	return s.Rights.IsAll() || s.Rights.Shared == writelease.Replace && s.Begun > 0
 }
 
 // leaseKindIn returns the kind of the leases that mounts take in a directory.
@@ -245,67 +192,15 @@ func (f *file) newLease(id eggs.InodeID, creates, byName bool) *registration.Lea
 	}, leaseHolder{f})
 }
 
-// setLease makes a lease, which may be nil, that of the file, and ends the previous one. io is held.
-func (f *file) setLease(l *registration.Lease) {
-	f.grants, f.recalls = 0, 0
-	if old := f.lease.Swap(l); old != nil {
-		old.End()
-	}
-}
-
-// endLease ends the file's lease, if it has one. io is held.
-func (f *file) endLease() {
-	f.setLease(nil)
-	f.stage, f.written, f.retaken, f.unrelated = inPlace, false, false, false
-	f.inPlaceBefore = 0
-}
-
-// releaseLease is endLease for a file that this mount has taken its name from. io is held.
-func (f *file) releaseLease() {
-	if l := f.lease.Load(); l != nil {
-		l.Release(f.fs.ctx)
-	}
-	f.endLease()
-}
-
-// transferLease replaces the lease, after an eviction or a move, by one that has rights of a mode. A replacement keeps
-// its start time. io is held while it waits: nobody can be waiting for the new lease.
-func (f *file) transferLease(ctx context.Context, l *registration.Lease, m writelease.Mode) error {
-	if err := f.acquireNext(ctx, l, m); err != nil {
-		return err
-	}
-	f.setLease(l)
-	l.Resume()
-	return nil
-}
-
-// acquireNext gets the rights for transferLease. It ends l after an error. io is held.
-func (f *file) acquireNext(ctx context.Context, l *registration.Lease, m writelease.Mode) error {
-	if f.stage == replacing {
-		l.SetBegun(max(f.lease.Load().State().Begun, 1))
-	}
-	err := l.Acquire(ctx, writelease.Whole(m))
-	if err != nil {
-		l.End()
-	}
-	return err
-}
-
-// isLost waits until a lease is known to hold, or to have ended.
-func isLost(ctx context.Context, l *registration.Lease) (bool, error) {
-	err := l.Refresh(ctx)
-	return l.State().Lost, err
-}
-
 // nameLease adds to next the lease under which the file is linked. Write-behind skips the fence, so it needs a lease
 // that is trusted and has no rivals. io is held.
 func (f *file) nameLease(next *client.Succession) {
 	var link *writelease.Link
-	if l := f.lease.Load(); l != nil {
+	if l := f.lease.Lease(); l != nil {
 		s := l.State()
 		if s.Dir == f.info().at.dir {
 			link = l.Link()
-			link.First, link.InPlace = uint64(next.First), f.written && f.stage == inPlace
+			link.First, link.InPlace = uint64(next.First), f.lease.History().Written && f.lease.Is(leasing.InPlace)
 		}
 		next.MayDefer = next.MayDefer && s.Delegated && s.Trusted && !s.Lost
 	} else if f.claim.Now().Intent == claim.Rename && f.fs.writeLeases() != nil {
@@ -316,41 +211,34 @@ func (f *file) nameLease(next *client.Succession) {
 
 // afterLostRace follows a link that was refused. If its condition holds, the lease may have ended. io is held.
 func (f *file) afterLostRace(next *client.Succession) error {
-	l, at := f.lease.Load(), f.info().at
-	if l == nil {
+	if !f.lease.Exists() {
 		return nil
 	}
-	e, err := f.fs.entryAt(f.fs.ctx, at)
+	e, err := f.fs.entryAt(f.fs.ctx, f.info().at)
 	switch {
 	case err != nil:
 		return err
 	case e.Target != next.Replaces:
 		return f.endReservationIfTaken(f.fs.ctx)
 	}
-	l.Doubt()
-	return l.Refresh(f.fs.ctx)
+	_, err = f.lease.Refresh(f.fs.ctx, true)
+	return err
 }
 
 // endReservationIfTaken treats a file that was created with O_EXCL like any other, if another file has its name and its
 // lease has held. The name was then taken as it may be on a local disk, and no exclusive operation has won it twice. io
 // is held.
 func (f *file) endReservationIfTaken(ctx context.Context) error {
-	l, at := f.lease.Load(), f.info().at
-	if !f.isExclusive() || f.retaken {
+	at := f.info().at
+	if !f.isExclusive() || f.lease.History().Retaken {
 		return nil
 	}
 	e, err := f.fs.entryAt(ctx, at)
 	if err != nil {
 		return err
 	}
-	if e.Target != 0 {
-		l.Doubt()
-	}
-	if err := l.Refresh(ctx); err != nil {
+	if s, err := f.lease.Refresh(ctx, e.Target != 0); err != nil || s.Lost || e.Target == 0 && s.Version == 0 {
 		return err
-	}
-	if s := l.State(); s.Lost || e.Target == 0 && s.Version == 0 {
-		return nil
 	}
 	return f.retarget(ctx, at, false)
 }
@@ -362,7 +250,7 @@ func (f *file) loseName(how claim.Standing, cause string) {
 			"path", f.path())
 	}
 	f.becomeOrphan(how)
-	f.endLease()
+	f.lease.End()
 	f.unreserve()
 }
 
@@ -374,18 +262,16 @@ const (
 // verifyName makes sure that an unpublished file still has the name by which a lookup has found it. Otherwise the next
 // program would write to a file that is never published. It reports whether it has. io must not be held.
 func (f *file) verifyName(ctx context.Context, at dentry) bool {
-	l := f.lease.Load()
-	if l == nil {
+	leased := f.lease.State()
+	if leased.Dir == 0 { // it has no lease
 		return true
 	}
-	var expected eggs.InodeID
-	leased := l.State()
-	if leased.Kind == writelease.WriteOnce {
-		expected = leased.File
+	if leased.Kind != writelease.WriteOnce { // it is new, so its name is free
+		leased.File = 0
 	}
 	e, err := f.fs.entryAt(ctx, at)
 	mayHaveMoved := e.Target == 0 && (!leased.Rights.IsAll() || !leased.Creates) // after a rival's publish
-	if err != nil || e.Target == expected && !mayHaveMoved {
+	if err != nil || e.Target == leased.File && !mayHaveMoved {
 		return true
 	}
 	_ = f.updateName() // the publish finds out otherwise

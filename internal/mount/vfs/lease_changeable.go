@@ -1,48 +1,44 @@
 package vfs
 
 import (
+	"cmp"
 	"context"
 
 	"eggsfs/client"
-	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/claim"
+	"eggsfs/internal/mount/leasing"
 	"eggsfs/internal/mount/pagecache"
 )
 
-// maxWideRecalls is after how many recalls a mount no longer asks for all bytes up to the next holder's. Ranks that
-// write interleaved parts would recall each other for every write.
-const maxWideRecalls = 2
-
 // checkLease also brings the content up to date, once the lease covers the access.
 func (f *changeable) checkLease(ctx context.Context, a access) (*writelease.Request, error) {
-	if f.lease.Load() == nil && !f.takesLease(a) {
+	if !f.lease.Exists() && !f.takesLease(a) {
 		return nil, nil
 	}
 	for f.err == nil && f.hasName() {
 		if err := f.renewLease(ctx, a.pages); err != nil || !f.hasName() {
 			return nil, err
 		}
-		l := f.lease.Load()
-		if l == nil {
-			l = f.nextLease()
-			f.setLease(l)
+		if !f.lease.Exists() {
+			f.lease.Begin(f.nextLease())
 		}
-		s, q := f.leaseState(), f.requestFor(a)
+		s, q := f.lease.Position(f.id), f.requestFor(a)
 		var err error
 		switch covered := f.covers(s, q, a); {
 		case !covered && len(s.Rights.Ranges) >= writelease.MaxRanges:
 			err = f.surrender(a.pages)
 		case !covered:
-			return f.widen(q, s.Rights), nil
+			q.Continues = q.Mode == writelease.Write && f.split.possible && f.split.last.To == q.Start && q.Start > 0
+			return f.lease.Widen(q), nil
 		case !s.Trusted && !f.state.unpublished(): // later changes rely on the fence instead
-			err = l.Refresh(ctx)
-		case f.behind && f.needsNewest(a, q):
+			_, err = f.lease.Refresh(ctx, false)
+		case s.Behind && f.needsNewest(a, q):
 			err = f.catchUpToLease(ctx)
-		case f.unlocated:
+		case s.Unlocated:
 			_, err = f.locateLeased(ctx)
-		case f.changes.Full() && f.state.unpublished() && !s.Rights.IsAll() && f.stage == inPlace:
+		case f.changes.Full() && f.state.unpublished() && !s.Rights.IsAll() && f.lease.Is(leasing.InPlace):
 			err = f.commitWriteback()
 		default:
 			return nil, f.beginAccess(ctx, a, q, s.Rights.IsAll())
@@ -71,28 +67,17 @@ func (f *changeable) nextLease() *registration.Lease {
 	return f.newLease(f.identity(), false, false)
 }
 
-// leaseState returns the state of the lease, which must exist, and notes its new grants. io is held.
-func (f *changeable) leaseState() registration.LeaseState {
-	s := f.lease.Load().State()
-	if s.Grants != f.grants {
-		f.grants = s.Grants
-		f.behind = s.Target != f.id
-		f.unlocated = f.behind
-	}
-	return s
-}
-
 // requestFor returns the least request that covers an access. io is held.
 func (f *changeable) requestFor(a access) writelease.Request {
 	stage := f.stageFor(a.by.h)
 	beginsCopy := a.empties() && a.by.h != nil && !a.by.h.appends() && !a.by.h.byName
-	preallocates := a.kind == accessExtend && !f.showsRival() || a.resizes() && !a.empties() && !f.hasRivals()
+	preallocates := a.kind == accessExtend && !f.showsRival() || a.resizes() && !a.empties() && !f.lease.HasRivals()
 	switch {
 	case f.isPlaceholder() && !beginsCopy:
 		return writelease.Whole(writelease.Write)
 	case a.kind == accessOpen:
 		return writelease.Whole(writelease.None)
-	case beginsCopy, stage == replacing, stage == undecided && (a.writesHead() || preallocates):
+	case beginsCopy, stage == leasing.Replacing, stage == leasing.Undecided && (a.writesHead() || preallocates):
 		return writelease.Whole(writelease.Replace)
 	case a.kind == accessAppend:
 		return writelease.Whole(writelease.Append)
@@ -112,26 +97,14 @@ func (f *changeable) requestFor(a access) writelease.Request {
 }
 
 // covers reports whether the lease has what a request asks for. io is held.
-func (f *changeable) covers(s registration.LeaseState, q writelease.Request, a access) bool {
+func (f *changeable) covers(s leasing.Position, q writelease.Request, a access) bool {
 	switch {
 	case s.Grants == 0:
 		return false
 	case q.Mode == writelease.Replace && a.writesHead():
-		return mayReplace(f.lease.Load(), s)
+		return f.lease.Rank()
 	}
 	return q.Mode == writelease.None || s.Rights.Covers(q)
-}
-
-// widen sets how far the grant of a request may extend. After some recalls that is as far again as the mount has
-// written in sequence, so a rank asks a logarithmic number of times for a large part.
-func (f *changeable) widen(q writelease.Request, held writelease.Rights) *writelease.Request {
-	q.End = max(q.End, q.Start+1)
-	q.Limit = writelease.End
-	q.Continues = q.Mode == writelease.Write && f.split.possible && f.split.last.To == q.Start && q.Start > 0
-	if q.Mode == writelease.Write && f.recalls >= maxWideRecalls {
-		q.Limit = q.End + min(held.RunBefore(q.Start), writelease.End-q.End)
-	}
-	return &q
 }
 
 // needsNewest reports whether an access depends on what other mounts have published. More writes beside unpublished
@@ -141,8 +114,8 @@ func (f *changeable) needsNewest(a access, q writelease.Request) bool {
 	case q.Mode == writelease.Replace:
 		return a.empties()
 	case a.kind == accessOpen:
-		return f.stage == inPlace
-	case !f.state.unpublished() || f.stage != inPlace || f.id == 0:
+		return f.lease.Is(leasing.InPlace)
+	case !f.state.unpublished() || !f.lease.Is(leasing.InPlace) || f.id == 0:
 		return true
 	case a.kind == accessWrite:
 		return f.changes.Appends()
@@ -155,7 +128,7 @@ func (f *changeable) beginAccess(ctx context.Context, a access, q writelease.Req
 	switch {
 	case q.Mode == writelease.Replace && a.empties():
 		if !alone { // the truncation is of the version that is the newest now
-			f.behind = true
+			f.lease.CaughtUp(false)
 			if err := f.catchUpToLease(ctx); err != nil {
 				return err
 			}
@@ -168,10 +141,10 @@ func (f *changeable) beginAccess(ctx context.Context, a access, q writelease.Req
 				return err
 			}
 		}
-		f.setStage(replacing)
-	case q.Mode == writelease.Replace, f.stage == inPlace, a.kind == accessOpen:
+		f.lease.SetStage(leasing.Replacing)
+	case q.Mode == writelease.Replace, f.lease.Is(leasing.InPlace), a.kind == accessOpen:
 	case a.changes() || !alone:
-		f.setStage(inPlace)
+		f.lease.SetStage(leasing.InPlace)
 	}
 	if a.kind == accessAppend && !alone && f.pages.Mappable() { // the lease covers no pages
 		f.pages.Outdated()
@@ -185,26 +158,7 @@ func (f *changeable) locateLeased(ctx context.Context) (*client.Attr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if newest != nil && f.unlocated {
-		if err := f.setLeasedOn(ctx, newest.ID); err != nil {
-			return nil, err
-		}
-		f.behind = f.behind || newest.ID != f.id // an open may have caught up with an older one since the grant
-	}
-	f.unlocated = false
-	return newest, nil
-}
-
-// setLeasedOn records the version that a lookup has found after a grant, unless the mount was evicted before the
-// lookup's answer. io is held.
-func (f *changeable) setLeasedOn(ctx context.Context, version eggs.InodeID) error {
-	if l := f.lease.Load(); l != nil && (l.State().Lost || !l.State().Trusted) {
-		if lost, err := isLost(ctx, l); lost || err != nil {
-			return err
-		}
-	}
-	f.leasedOn = version
-	return nil
+	return newest, f.lease.Located(ctx, cmp.Or(newest, &client.Attr{}).ID, f.id)
 }
 
 // catchUpToLease moves the content to the newest version. The kernel's pages stay: those of bytes that other holders
@@ -229,46 +183,33 @@ func (f *changeable) catchUpToLease(ctx context.Context) error {
 	if isUnmergeable(err) && f.state.unpublished() {
 		return f.giveUp(err, f.id != 0)
 	}
-	f.behind = err != nil
+	f.lease.CaughtUp(err == nil)
 	return err
 }
 
 // renewLease replaces or ends a lease that no longer protects the file. io is held, and may be released meanwhile.
 func (f *changeable) renewLease(ctx context.Context, locked pagecache.Range) error {
-	if err := f.secureLease(ctx); err != nil || f.lease.Load() == nil {
+	if err := f.secureLease(ctx); err != nil || !f.lease.Exists() {
 		return err
 	}
-	s := f.leaseState()
-	isOnFile := f.id == 0 || s.File == f.first
-	switch {
+	s := f.lease.Position(f.id)
+	switch isOnFile := f.id == 0 || s.File == f.first; {
 	case s.Dir == f.info().at.dir && isOnFile:
 		return nil
-	case f.stage != inPlace:
-		if err := f.checkRank(ctx); err != nil || f.lease.Load() == nil {
+	case !f.lease.Is(leasing.InPlace):
+		if err := f.checkRank(ctx); err != nil || !f.lease.Exists() {
 			return err
 		}
-		return f.moveLease(ctx, writelease.Replace)
+		return f.transferLease(ctx, writelease.Replace)
 	case f.state.unpublished() && s.Rights.IsAll():
-		return f.moveLease(ctx, writelease.Write)
+		return f.transferLease(ctx, writelease.Write)
 	}
 	return f.surrender(locked)
 }
 
-// moveLease replaces the lease of a file that has moved. The old lease must have held until the new one is granted:
-// after an eviction that the mount has not noticed, others may have written the file. io is held.
-func (f *changeable) moveLease(ctx context.Context, m writelease.Mode) error {
-	old, next := f.lease.Load(), f.nextLease()
-	if err := f.acquireNext(ctx, next, m); err != nil {
-		return err
-	}
-	lost, err := isLost(ctx, old)
-	if !lost && err == nil && !old.State().Superseded {
-		f.setLease(next)
-		next.Resume()
-		return nil
-	}
-	next.End()
-	if err != nil {
+// transferLease takes a new lease for the changes. io is held while it waits: nobody can be waiting for that lease.
+func (f *changeable) transferLease(ctx context.Context, m writelease.Mode) error {
+	if err := f.lease.Transfer(ctx, f.nextLease(), m, f.checkUnchanged); err != nil {
 		return err
 	}
 	return f.secureLease(ctx)
@@ -282,89 +223,64 @@ func (f *changeable) surrender(locked pagecache.Range) error {
 			return err
 		}
 	}
-	if l := f.lease.Swap(nil); l != nil {
-		defer l.End()
-	}
-	f.endLease()
+	defer f.lease.Detach()()
 	defer f.fs.Pages().Waits.Add(f.node, locked, 0, nil)()
 	f.dropLeasedPages(pagecache.All)
 	return nil
 }
 
-// secureLease deals with a lease that is known to be superseded or lost. io is held.
+// secureLease deals with a lease that is known to be superseded or lost. After an eviction it takes another one for the
+// unpublished changes, or gives them up. io is held.
 func (f *changeable) secureLease(ctx context.Context) error {
-	l := f.lease.Load()
-	if l == nil {
-		return nil
-	}
-	switch s := l.State(); {
-	case s.Superseded && f.stage == undecided: // for an earlier replacement under the same lease
-		return f.transferLease(ctx, f.nextLease(), writelease.Replace)
+	mode := writelease.Write
+	switch s := f.lease.State(); {
+	case s.Superseded && f.lease.Is(leasing.Undecided): // for an earlier replacement under the same lease
+		return f.transferLease(ctx, writelease.Replace)
 	case s.Superseded:
 		f.supersede()
+		return nil
 	case !s.Lost:
-	case f.state.unpublished():
-		return f.retakeLease(ctx)
-	default:
-		f.endLease()
-	}
-	return nil
-}
-
-// retakeLease takes a lease again for unpublished changes, after an eviction. It gives them up if they may overwrite
-// what another mount has written since. io is held.
-func (f *changeable) retakeLease(ctx context.Context) error {
-	f.endTurn() // the holders that it recalls need one
-	mode := writelease.Write
-	if f.stage != inPlace {
+		return nil
+	case !f.lease.Is(leasing.InPlace):
 		mode = writelease.Replace
-	} else if f.id != 0 && f.changes.OnlyAppends() {
+	case f.id != 0 && f.changes.OnlyAppends():
 		mode = writelease.Append
 	}
-	if err := f.checkUnchanged(ctx); err != nil || !f.hasName() { // first, so that it recalls nobody in vain
+	f.endTurn() // the holders that it recalls need one
+	// The check comes first, too, so that it recalls nobody in vain.
+	if err := f.checkUnchanged(ctx); err != nil || !f.hasName() || !f.lease.Exists() {
 		return err
 	}
-	if err := f.transferLease(ctx, f.nextLease(), mode); err != nil {
-		return err
-	}
-	f.retaken = true
-	err := f.checkUnchanged(ctx)
-	if l := f.lease.Load(); err != nil && l != nil {
-		l.End() // the next call checks again
-	}
-	return err
+	return f.transferLease(ctx, mode)
 }
 
 // checkUnchanged gives the changes up if they conflict with a version that was published without their lease.
 func (f *changeable) checkUnchanged(ctx context.Context) error {
+	if !f.state.unpublished() {
+		f.lease.End()
+		return nil
+	}
 	newest, err := f.newest(ctx)
-	yields := f.stage == undecided && !f.overwrites
+	yields := f.lease.Is(leasing.Undecided) && !f.overwrites
 	commutes := f.changes.OnlyAppends() || yields
-	if newest == nil || newest.ID == f.leasedOn || commutes {
+	if newest == nil || f.lease.MayReplace(newest.ID) || commutes {
 		return err
 	}
 	return f.giveUp(f.leaseLostError(), f.id != 0)
 }
 
-// hasRivals reports whether the file is or may become a replacement, and other mounts may have one too. io is held.
-func (f *changeable) hasRivals() bool {
-	l := f.lease.Load()
-	return f.stage != inPlace && l != nil && !l.State().Rights.IsAll()
-}
-
 // showsRival reports whether a file that was empty when it was truncated has followed another replacement since.
 func (f *changeable) showsRival() bool {
-	return f.stage == undecided && !f.state.unpublished() && f.body.Size() > 0
+	return f.lease.Is(leasing.Undecided) && !f.state.unpublished() && f.body.Size() > 0
 }
 
 // checkRank finds out whether a replacement that began later has been published. io is held.
 func (f *changeable) checkRank(ctx context.Context) error {
-	if f.stage != replacing || !f.hasRivals() {
+	if !f.lease.Is(leasing.Replacing) || !f.lease.HasRivals() {
 		return nil
 	}
-	l := f.lease.Load()
-	err := l.Refresh(ctx)
-	if l.State().Superseded {
+	s, err := f.lease.Refresh(ctx, false)
+	if s.Superseded {
 		f.supersede()
 	}
 	return err
@@ -374,48 +290,42 @@ func (f *changeable) checkRank(ctx context.Context) error {
 // they have closed it. io is held.
 func (f *changeable) supersede() {
 	isOpen := f.writers.AnyUnclosed((*Handle).hasEmptied)
-	if f.stage == replacing && (f.state.unpublished() || isOpen) {
+	if f.lease.Is(leasing.Replacing) && (f.state.unpublished() || isOpen) {
 		f.loseName(claim.Superseded, causeSuperseded)
 	} else {
-		f.endLease()
+		f.lease.End()
 	}
 }
 
 // mergesExactly reports whether a newer version is that of another lease holder, whose changes are disjoint from the
 // unpublished ones. If nobody else can have had a right, its mount takes no leases. io is held.
 func (f *changeable) mergesExactly() bool {
-	if f.lease.Load() == nil {
-		return false
-	}
-	excludesAll := f.leaseState().Rights.IsAll() || f.stage == inPlace && f.changes.Discards()
-	return f.behind || !excludesAll
+	s := f.lease.Position(f.id)
+	excludesAll := s.Rights.IsAll() || f.lease.Is(leasing.InPlace) && f.changes.Discards()
+	return f.lease.Exists() && (s.Behind || !excludesAll)
 }
 
 // notePublished follows the publish of a version. A replacement ends here, unless it has rivals. io is held.
 func (f *changeable) notePublished() {
-	f.leasedOn, f.recalls = f.id, 0
-	l := f.lease.Load()
-	if l == nil {
-		if f.pages.Mappable() && f.fs.writeLeases() != nil { // no lease covers them
-			f.pages.Outdated()
+	f.lease.Published(f.id, f.info().at.name)
+	if !f.lease.Exists() && f.pages.Mappable() && f.fs.writeLeases() != nil { // no lease covers them
+		f.pages.Outdated()
+	}
+	if f.lease.Is(leasing.Replacing) && f.lease.HasRivals() && f.writers.Unclosed() > 0 {
+		if s, err := f.lease.Refresh(f.fs.ctx, false); err != nil || s.Rivals || s.Superseded {
+			return
 		}
-		return
 	}
-	l.Linked(f.id, f.info().at.name)
-	competes := f.stage == replacing && f.hasRivals() && f.writers.Unclosed() > 0
-	if competes && (l.Refresh(f.fs.ctx) != nil || l.State().Rivals || l.State().Superseded) {
-		return
-	}
-	f.setStage(inPlace)
+	f.lease.SetStage(leasing.InPlace)
 }
 
 // competes reports whether the file is a replacement beside others, and so follows no version. It notices when one of
 // them has won. io is held.
 func (f *changeable) competes(ctx context.Context) (bool, error) {
-	if s := f.info(); !f.hasRivals() || !s.HasName() || s.id == 0 || f.err != nil {
+	if s := f.info(); !f.lease.HasRivals() || !s.HasName() || s.id == 0 || f.err != nil {
 		return false, nil
 	}
-	if f.stage == undecided {
+	if f.lease.Is(leasing.Undecided) {
 		return f.state.unpublished(), nil
 	}
 	a, err := f.locate(ctx)
@@ -424,5 +334,5 @@ func (f *changeable) competes(ctx context.Context) (bool, error) {
 			f.outranks = a.ID
 		}
 	}
-	return f.stage == replacing && (f.state.unpublished() || f.writers.Unclosed() > 0), err
+	return f.lease.Is(leasing.Replacing) && (f.state.unpublished() || f.writers.Unclosed() > 0), err
 }

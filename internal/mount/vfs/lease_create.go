@@ -10,6 +10,7 @@ import (
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/claim"
+	"eggsfs/internal/mount/leasing"
 )
 
 var errNameTaken = eggs.E("fuse.create", eggs.Stale, "another mount has created the name since its lookup")
@@ -32,7 +33,7 @@ func (f *file) leaseNewFile(ctx context.Context, by origin) error {
 		}
 	}
 	l := f.newLease(id, true, true)
-	f.setLease(l)
+	f.lease.Begin(l)
 	if emptied {
 		f.setEmptied(h)
 	}
@@ -101,10 +102,7 @@ func (f *changeable) announce() error {
 	if f.changes.Blank() {
 		f.setState(clean)
 	}
-	f.leasedOn = f.id
-	if l := f.lease.Load(); l != nil {
-		l.Linked(f.id, f.info().at.name)
-	}
+	f.lease.Published(f.id, f.info().at.name)
 	f.noteNamed(f.info().at)
 	return nil
 }
@@ -135,16 +133,15 @@ func (list lockedFiles) publishAnnounced(from dentry) error {
 // findRivalsFile finds out whether another mount that was creating the same name has published it. The new file is then
 // a version of that one, and follows its renames. io is held.
 func (f *changeable) findRivalsFile(ctx context.Context) error {
-	l := f.lease.Load()
-	if f.identity() != 0 || l == nil {
+	if f.identity() != 0 || !f.lease.Exists() {
 		return nil
 	}
-	if f.hasRivals() {
-		if err := l.Refresh(ctx); err != nil {
+	if f.lease.HasRivals() {
+		if _, err := f.lease.Refresh(ctx, false); err != nil {
 			return err
 		}
 	}
-	s := l.State()
+	s := f.lease.State()
 	if s.File == f.node || s.Unleased || s.Lost || f.isPlaceholder() {
 		return nil
 	}
@@ -159,18 +156,17 @@ func (f *changeable) findRivalsFile(ctx context.Context) error {
 
 // continuesName reports whether a new file may become a version of what has its name: another mount has created that at
 // the same time. Otherwise a rename or a put has displaced the new file, which becomes an orphan. io is held.
-func (f *changeable) continuesName(ctx context.Context, theirs *client.Attr) (bool, error) {
-	l := f.lease.Load()
-	if l == nil || nodeOf(theirs) == f.node || theirs.ID.IsDir() { // the link reports a directory
+func (f *changeable) continuesName(ctx context.Context, theirs *client.Attr) (_ bool, err error) {
+	if !f.lease.Exists() || nodeOf(theirs) == f.node || theirs.ID.IsDir() { // the link reports a directory
 		return true, nil
 	}
-	if l.State().Version == 0 {
-		if err := l.Refresh(ctx); err != nil {
+	s := f.lease.State()
+	if s.Version == 0 {
+		if s, err = f.lease.Refresh(ctx, false); err != nil {
 			return false, err
 		}
 	}
-	s := l.State()
-	if s.Lost || s.File == nodeOf(theirs) || s.Version == theirs.ID { // retakeLease decides about a lost one
+	if s.Lost || s.File == nodeOf(theirs) || s.Version == theirs.ID { // secureLease decides about a lost one
 		return true, nil
 	}
 	if s.Version != 0 {
@@ -190,15 +186,10 @@ func (f *changeable) checkNewName(ctx context.Context) error {
 		return err
 	}
 	theirs, err := f.newest(ctx)
-	if !isRegular(theirs) || f.id != 0 || f.lease.Load().State().Lost {
+	if !isRegular(theirs) || f.id != 0 || f.lease.State().Lost {
 		return err
 	}
-	return f.joinCreated(theirs)
-}
-
-// joinCreated makes a new replacement one of the file that its rival has published. io is held.
-func (f *changeable) joinCreated(theirs *client.Attr) error {
-	if f.stage == undecided || !f.mayAdopt(theirs) { // the first write or the publish decides
+	if f.lease.Is(leasing.Undecided) || !f.mayAdopt(theirs) { // the first write or the publish decides
 		return nil
 	}
 	if err := f.rebase(theirs, false); !isUnmergeable(err) {

@@ -18,13 +18,13 @@ const maxDelegateWait = 2 * time.Second
 
 // followMove takes the lease to the directory to which the file has been moved, probably under the name to. io is held.
 func (f *file) followMove(to dentry) error {
-	l := f.lease.Load()
+	l := f.lease.Lease()
 	err := f.mode().followLease(f.fs.ctx, to)
 	if f.err != nil || !f.hasName() {
-		f.endLease()
+		f.lease.End()
 	}
 	switch {
-	case f.lease.Load() != l:
+	case f.lease.Lease() != l:
 		return nil
 	case isOutage(err):
 		return eggs.Unavailable
@@ -49,7 +49,7 @@ func (f *changeable) followLease(ctx context.Context, to dentry) error {
 }
 
 func (f writeOnce) followLease(ctx context.Context, to dentry) error {
-	l := f.lease.Load()
+	l := f.lease.Lease()
 	if err := cmp.Or(l.Refresh(ctx), f.endReservationIfTaken(ctx)); err != nil {
 		return err
 	}
@@ -94,10 +94,9 @@ func (m *leaseMove) follow(to dentry) {
 	q, moved := writelease.Whole(writelease.Follow), m.lease.State()
 	q.ToDir, q.ToName = to.dir, to.name
 	for _, f := range m.fs.inodes.all() {
-		if l := f.lease.Load(); l != nil {
-			if s := l.State(); s.Dir == moved.Dir && (s.File == moved.File || s.Name == moved.Name) {
-				_ = leaseHolder{f}.Recall(l, q) // otherwise it follows at its next access
-			}
+		l, s := f.lease.Lease(), f.lease.State()
+		if l != nil && s.Dir == moved.Dir && (s.File == moved.File || s.Name == moved.Name) {
+			_ = leaseHolder{f}.Recall(l, q) // otherwise it follows at its next access
 		}
 	}
 	if m.acquire(q); m.err != nil {

@@ -6,7 +6,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
-	"eggsfs/internal/mount/claim"
+	"eggsfs/internal/mount/leasing"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -19,10 +19,10 @@ func (h leaseHolder) Recall(l *registration.Lease, q writelease.Request) error {
 	f.io.Lock()
 	defer f.io.Unlock()
 	switch {
-	case f.lease.Load() != l || f.fs.ctx.Err() != nil: // it is about to end
+	case f.lease.Lease() != l || f.fs.ctx.Err() != nil: // it is about to end
 		return eggs.Unavailable
-	case f.err != nil || !f.hasName() && f.standing() != claim.MovedAway:
-		f.endLease()
+	case f.err != nil || !f.claim.Now().Exists():
+		f.lease.End()
 		return nil
 	case q.Mode == writelease.Follow:
 		return f.followMove(dentry{q.ToDir, q.ToName})
@@ -60,10 +60,10 @@ func (f *file) deniesWriting(uid uint32) bool {
 // onRecall never publishes.
 func (f writeOnce) onRecall(l *registration.Lease, q writelease.Request) error {
 	switch {
-	case !f.written:
+	case !f.lease.History().Written:
 		l.Restrict(writelease.Whole(writelease.Write), 0)
 		l.SetBegun(0)
-	case f.stage == replacing && q.Mode == writelease.Replace:
+	case f.lease.Is(leasing.Replacing) && q.Mode == writelease.Replace:
 		l.Restrict(q, 0)
 	default:
 		return eggs.ReadOnly
@@ -73,7 +73,7 @@ func (f writeOnce) onRecall(l *registration.Lease, q writelease.Request) error {
 
 // onRecall publishes only if the other mount needs unpublished bytes.
 func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error {
-	if q.ReadOnly && f.stage != inPlace && f.state.unpublished() {
+	if q.ReadOnly && !f.lease.Is(leasing.InPlace) && f.state.unpublished() {
 		return eggs.Busy
 	}
 	wanted := pagecache.Range{From: q.Start, To: q.End}
@@ -81,17 +81,17 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 		pause(&f.io)
 	}
 	mayReplace := f.state.unpublished() || f.writers.Any((*Handle).hasEmptied)
-	if q.Mode == writelease.Replace && f.stage != inPlace && mayReplace {
+	if q.Mode == writelease.Replace && !f.lease.Is(leasing.InPlace) && mayReplace {
 		l.Restrict(q, 0)
 		return nil
 	}
 	if err := f.checkRank(f.fs.ctx); err != nil {
 		return eggs.Unavailable
 	}
-	if f.stage == replacing && f.hasRivals() && l.State().Outranked { // this recall publishes the later replacement
+	if f.lease.Is(leasing.Replacing) && f.lease.HasRivals() && l.State().Outranked { // the recall publishes a later one
 		f.supersede()
 	}
-	if f.lease.Load() != l {
+	if f.lease.Lease() != l {
 		return eggs.Unavailable
 	}
 	held := l.State().Rights
@@ -105,7 +105,7 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 	if err := f.publishFor(q); err != nil {
 		return err
 	}
-	f.setStage(inPlace)
+	f.lease.SetStage(leasing.InPlace)
 	l.Restrict(q, until)
 	if f.split.last.To >= q.Start && f.split.last.From < until { // or a stream would pass that request forever
 		f.split.last = pagecache.Range{}
@@ -113,7 +113,7 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 	if q.Mode == writelease.Read {
 		return nil
 	}
-	f.recalls++
+	f.lease.Recalled()
 	f.dropLeasedPages(pagecache.Range{From: q.Start, To: until})
 	return f.publishFor(q) // the kernel may have written pages of a mapping back
 }
@@ -121,7 +121,7 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 // conflictsWith reports whether another mount's request concerns the unpublished changes. io is held.
 func (f *changeable) conflictsWith(q writelease.Request) bool {
 	switch {
-	case f.id == 0 || f.stage != inPlace || f.changes.Full() || q.Mode == writelease.Replace:
+	case f.id == 0 || !f.lease.Is(leasing.InPlace) || f.changes.Full() || q.Mode == writelease.Replace:
 		return true
 	case q.Mode == writelease.Append:
 		return !f.changes.OnlyAppends()

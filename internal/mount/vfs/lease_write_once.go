@@ -11,6 +11,7 @@ import (
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/claim"
+	"eggsfs/internal/mount/leasing"
 )
 
 const (
@@ -26,27 +27,26 @@ var errSecondWriter = &eggs.Error{Kind: eggs.ReadOnly, Err: registration.ErrRefu
 // checkLease admits one writer, or any number of replacements.
 func (f writeOnce) checkLease(ctx context.Context, a access) (*writelease.Request, error) {
 	isFinished := f.stateFor(a.by.h) == finished && !a.empties() // beginChange refuses it
-	if !a.changes() || isFinished || f.lease.Load() == nil && f.state.unpublished() {
+	if !a.changes() || isFinished || !f.lease.Exists() && f.state.unpublished() {
 		return nil, nil
 	}
-	if err := f.renewLease(ctx); err != nil || f.lease.Load() == nil {
+	if err := f.renewLease(ctx); err != nil || !f.lease.Exists() {
 		return nil, err
 	}
-	l, stage := f.lease.Load(), f.stageFor(a.by.h)
-	s := l.State()
+	s, stage := f.lease.State(), f.stageFor(a.by.h)
 	switch {
 	case a.empties():
-		return nil, f.noteEmptied(ctx, a.by.h)
-	case f.written, stage == undecided && (a.resizes() || a.kind == accessZero):
-		return nil, nil
-	case stage == undecided && a.writesHead():
-		if !mayReplace(l, s) {
+		f.setEmptied(a.by.h)
+		return nil, f.lease.Truncated(ctx)
+	case f.lease.History().Written, stage == leasing.Undecided && (a.resizes() || a.kind == accessZero):
+	case stage == leasing.Undecided && a.writesHead():
+		if !f.lease.Rank() {
 			return new(writelease.Whole(writelease.Replace)), nil
 		}
-		if int64(s.InPlace) > f.inPlaceBefore {
+		if int64(s.InPlace) > f.lease.History().InPlaceBefore {
 			return nil, errSecondWriter
 		}
-		f.setStage(replacing)
+		f.lease.BeginWriting(leasing.Replacing)
 	default:
 		if !s.Rights.IsAll() {
 			return new(writelease.Whole(writelease.Write)), nil
@@ -54,31 +54,18 @@ func (f writeOnce) checkLease(ctx context.Context, a access) (*writelease.Reques
 		if err := f.checkStillEmpty(ctx, s.File); err != nil {
 			return nil, err
 		}
-		f.setStage(inPlace)
+		f.lease.BeginWriting(leasing.InPlace)
 	}
-	f.written = true
 	return nil, nil
-}
-
-// noteEmptied follows a truncation to nothing, which is one of the version that is the newest now. io is held.
-func (f writeOnce) noteEmptied(ctx context.Context, h *Handle) error {
-	l := f.lease.Load()
-	f.setEmptied(h)
-	if err := l.Refresh(ctx); err != nil {
-		return err
-	}
-	s := l.State()
-	f.leasedOn, f.inPlaceBefore = s.File, int64(s.InPlace)
-	return nil
 }
 
 // checkStillEmpty refuses the first write in place if another mount has published content since the file was opened.
 func (f writeOnce) checkStillEmpty(ctx context.Context, newest eggs.InodeID) error {
-	if newest == 0 || newest == f.leasedOn || f.isSiblings(newest) {
+	if newest == 0 || f.lease.IsBase(newest) || f.isSiblings(newest) {
 		return nil
 	}
 	a, err := f.fs.client.Stat(ctx, newest)
-	if a.Size > 0 || f.id != 0 && f.body.Size() > 0 && f.stage == inPlace {
+	if a.Size > 0 || f.id != 0 && f.body.Size() > 0 && f.lease.Is(leasing.InPlace) {
 		return errSecondWriter
 	}
 	return errkind.IgnoreNotExist(err)
@@ -86,10 +73,10 @@ func (f writeOnce) checkStillEmpty(ctx context.Context, newest eggs.InodeID) err
 
 // leaseByName gives a file without changes a lease on whatever has its name, unless it has one. io is held.
 func (f writeOnce) leaseByName(ctx context.Context) error {
-	if f.lease.Load() != nil || f.fs.writeLeases() == nil || f.state.unpublished() || !f.hasName() {
+	if f.lease.Exists() || f.fs.writeLeases() == nil || f.state.unpublished() || !f.hasName() {
 		return nil
 	}
-	if err := f.transferLease(ctx, f.newLease(0, true, true), writelease.None); err != nil {
+	if err := f.lease.TakeByName(ctx, f.newLease(0, true, true)); err != nil {
 		return err
 	}
 	return f.noteLeased(ctx)
@@ -98,62 +85,50 @@ func (f writeOnce) leaseByName(ctx context.Context) error {
 // noteLeased follows the grant of a lease by name, which may have found another file than the kernel's lookup. If the
 // name has just become a link, the file goes without a lease. io is held.
 func (f writeOnce) noteLeased(ctx context.Context) error {
-	found := f.lease.Load().State().File
-	f.leasedOn, f.unrelated = f.origin(), found != f.origin()
-	if f.stage == undecided {
-		f.leasedOn = found
-	}
-	if !f.unrelated || f.info().at.inAnchor() {
+	if f.lease.Opened(f.origin()) || f.info().at.inAnchor() {
 		return nil
 	}
 	home, err := f.fs.findHome(ctx, f.origin())
 	if home.inAnchor() {
-		f.endLease()
+		f.lease.End()
 	}
 	return err
 }
 
 // renewLease gives the file a lease that holds, unless it has lost its name. io is held.
-func (f writeOnce) renewLease(ctx context.Context) error {
-	l := f.lease.Load()
-	if l == nil && f.id == 0 { // a placeholder
-		return f.leaseByName(ctx)
-	}
-	if l == nil {
-		return f.leaseAgain(ctx)
-	}
-	s := l.State()
+func (f writeOnce) renewLease(ctx context.Context) (err error) {
+	s, written := f.lease.State(), f.lease.History().Written
 	moved := s.Dir != f.info().at.dir
-	if moved && !s.Rights.IsAll() || !s.Trusted && !f.written {
-		if err := l.Refresh(ctx); err != nil {
+	switch {
+	case !f.lease.Exists() && f.id == 0: // a placeholder
+		return f.leaseByName(ctx)
+	case !f.lease.Exists():
+		return f.leaseAgain(ctx)
+	case moved && !s.Rights.IsAll(), !s.Trusted && !written:
+		if s, err = f.lease.Refresh(ctx, false); err != nil {
 			return err
 		}
-		s = l.State()
-	}
-	if s.Superseded {
-		f.loseName(claim.Removed, causeSuperseded)
-		return nil
-	}
-	if !s.Lost && !moved {
-		return nil
 	}
 	mode := writelease.None
-	if f.stage == replacing {
+	switch {
+	case s.Superseded:
+		f.loseName(claim.Removed, causeSuperseded)
+		return nil
+	case !s.Lost && !moved:
+		return nil
+	case f.lease.Is(leasing.Replacing):
 		mode = writelease.Replace
-	} else if f.written {
+	case written:
 		mode = writelease.Write
 	}
-	f.unrelated = f.unrelated || s.Unleased
-	f.retaken = f.retaken || s.Lost
-	err := f.transferLease(ctx, f.newLease(s.File, s.File == 0, false), mode)
+	err = f.lease.Transfer(ctx, f.newLease(s.File, s.File == 0, false), mode, func(ctx context.Context) (err error) {
+		if !f.isExclusive() { // otherwise its link reports that the name is taken
+			_, err = f.locate(ctx)
+		}
+		return err
+	})
 	if errors.Is(err, registration.ErrRefused) && s.Lost {
 		return f.giveUp(f.leaseLostError(), false)
-	}
-	if err == nil {
-		f.inPlaceBefore -= int64(s.InPlace)
-	}
-	if err == nil && s.Lost && !f.isExclusive() { // the link of an exclusive file reports that its name is taken
-		_, err = f.locate(ctx)
 	}
 	return err
 }
@@ -172,44 +147,38 @@ func (f writeOnce) leaseAgain(ctx context.Context) error {
 		return errSecondWriter
 	}
 	f.relink(at)
-	if err := f.transferLease(ctx, f.newLease(0, true, true), writelease.None); err != nil {
-		return err
-	}
-	return f.noteLeased(ctx)
+	return f.leaseByName(ctx)
 }
 
 // locate returns the entry that the publish replaces, which is empty for a free name. It follows other clients'
 // renames, and makes the file an orphan if they have removed or displaced it. The file has a lease. io is held.
 func (f writeOnce) locate(ctx context.Context) (client.Entry, error) {
-	l := f.lease.Load()
 	for {
-		s, at := l.State(), f.info().at
+		s, at := f.lease.State(), f.info().at
 		to, e, err := f.find(ctx, s.File, s.Name)
 		if err != nil {
 			return e, err
 		}
 		found := to != dentry{} && (e.Target == s.File || f.isSiblings(e.Target))
 		if !found || s.File == 0 {
-			if err := l.Refresh(ctx); err != nil {
+			if _, err := f.lease.Refresh(ctx, false); err != nil {
 				return e, err
 			}
 		}
-		switch now := l.State(); {
+		switch now, conflicts := f.lease.State(), !f.lease.MayReplace(e.Target); {
 		case now.Superseded:
 			f.loseName(claim.Removed, causeSuperseded)
 		case now.File != s.File:
 			continue
-		case found, to.inAnchor() && !now.Lost && !f.retaken: // an anchor has only versions of one file
+		case found, to.inAnchor() && !conflicts: // an anchor has only versions of one file
 			f.relink(to)
 			return e, nil
-		case (now.Lost || f.retaken) && !f.written && f.stage == undecided && e.Target != 0:
-			f.retaken, f.unrelated = false, true // it has not begun, so it may still replace the newer file
-			if err := f.transferLease(ctx, f.newLease(0, true, true), writelease.None); err != nil {
+		case conflicts && f.lease.Is(leasing.Undecided) && e.Target != 0: // it has not begun
+			if err := f.lease.TakeByName(ctx, f.newLease(0, true, true)); err != nil {
 				return e, err
 			}
-			l = f.lease.Load()
 			continue
-		case (now.Lost || f.retaken) && e.Target != 0:
+		case conflicts && e.Target != 0:
 			return e, f.giveUp(f.leaseLostError(), false)
 		case e.Target.IsDir() && f.body.Size() > 0: // the name can have no version that would keep the content
 			cause := errors.New("a directory has taken the name")
@@ -291,12 +260,8 @@ func (f *file) noteSending(id eggs.InodeID) {
 // replacesOtherFile reports whether two open files of one name overwrite different files, as after another mount's
 // rename that one of them has not noticed yet.
 func (f *file) replacesOtherFile(x *file) bool {
-	mine, its := f.lease.Load(), x.lease.Load()
-	if mine == nil || its == nil || x == f {
-		return false
-	}
-	a, b := mine.State(), its.State()
-	return b.Grants > 0 && a.File != b.File && !x.isSiblings(a.File) && !f.isSiblings(b.File)
+	a, b := f.lease.State(), x.lease.State()
+	return x != f && a.Dir != 0 && b.Grants > 0 && a.File != b.File && !x.isSiblings(a.File) && !f.isSiblings(b.File)
 }
 
 // isSiblings reports whether this mount has published a version under the file's name while the file was open.
@@ -304,14 +269,6 @@ func (f *file) isSiblings(version eggs.InodeID) bool {
 	f.fs.inodes.mu.RLock()
 	defer f.fs.inodes.mu.RUnlock()
 	return slices.Contains(f.siblings, version)
-}
-
-// notePublished moves the leases of the name's open files to the new version, and ends the file's own. io is held.
-func (f writeOnce) notePublished() {
-	if l := f.lease.Load(); l != nil {
-		l.Linked(f.id, f.info().at.name)
-	}
-	f.endLease()
 }
 
 // leaseReopened gives a published file that is opened for writing its lease. It counts the handle, so that no other

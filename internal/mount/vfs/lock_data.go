@@ -219,7 +219,7 @@ func (f writeOnce) adoptNewest(ctx context.Context, name *openName) error {
 
 // adopt makes a finished file the content, as if that had been opened. io is held.
 func (f writeOnce) adopt(at dentry, a client.Attr) {
-	f.endLease()
+	f.lease.End()
 	f.dropWriter()
 	f.pages.Outdated() // for readers of the file that the node was
 	f.body.Reset()

@@ -221,7 +221,7 @@ func (t *inodeTable) isUnlinked(node eggs.InodeID) bool {
 	defer t.mu.RUnlock()
 	n := t.byNode[node]
 	if n != nil && n.file != nil {
-		return !n.file.hasName() && n.file.standing() != claim.MovedAway
+		return !n.file.claim.Now().Exists()
 	}
 	return n != nil && n.name != nil && n.name.gone
 }

@@ -31,7 +31,7 @@ func (f *changeable) dropLeasedPages(bytes pagecache.Range) {
 // contentMoved follows a change of the content by another mount's version. io is held.
 func (f *changeable) contentMoved(oldSize int64) {
 	f.pages.ContentChanged(oldSize, f.body.Size())
-	f.behind = false
+	f.lease.CaughtUp(true)
 }
 
 // lastByte returns the last byte of a file of that size, or nil. io must not be held.
@@ -62,7 +62,7 @@ func (f *file) leaseForReading(ctx context.Context, by origin) error {
 	if err := f.authorize(ctx, access{kind: accessOpen, by: by}); err != nil {
 		return err
 	}
-	if l := f.lease.Load(); l != nil && !l.State().Rights.IsAll() {
+	if f.lease.Shared() {
 		f.pages.Outdated()
 	}
 	return nil
@@ -99,9 +99,5 @@ func (h *Handle) GetAttr(ctx context.Context) (Attr, error) {
 
 // needsLeaseForSize reports whether the kernel must ask for the size before each read at the end of the file.
 func (f *file) needsLeaseForSize() bool {
-	if !f.pages.Mappable() || !f.isChangeable() || f.fs.writeLeases() == nil {
-		return false
-	}
-	l := f.lease.Load()
-	return l == nil || !l.State().Rights.IsAll()
+	return f.pages.Mappable() && f.isChangeable() && f.fs.writeLeases() != nil && !f.lease.State().Rights.IsAll()
 }

@@ -137,7 +137,7 @@ func (f *file) awaitPlaceholder() (hold client.NameHold, published bool, err err
 		if published, err := f.resolvePlaceholder(f.fs.ctx); published || err != nil {
 			return client.NameHold{}, published, err
 		}
-		isHeld := hold != client.NameHold{} && f.lease.Load() == nil // a lease has recalled the holder
+		isHeld := hold != client.NameHold{} && !f.lease.Exists() // a lease has recalled the holder
 		waits := f.isChangeable() && isHeld && time.Since(start) < maxHolderWait
 		if !waits || !f.fs.sleep(maxConflictPause) {
 			break

@@ -176,7 +176,7 @@ func (f *file) giveUp(err error, keepName bool) error {
 	if f.err == err { // a caller further down has given it up
 		return err
 	}
-	f.endLease()
+	f.lease.End()
 	f.err, f.refused = err, true
 	if !keepName {
 		f.unlink(claim.Unlinked)

@@ -6,6 +6,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/claim"
+	"eggsfs/internal/mount/leasing"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -77,7 +78,7 @@ func (f *file) catchUpToOpen(ctx context.Context) error {
 // done before their publish. A file that began empty may turn out to replace it, and a lock has its own rules.
 // io is held.
 func (f *changeable) mayReplayEarly() bool {
-	merges := f.changes.OnlyAppends() || !f.changes.BeganEmpty() || f.stage == inPlace && f.mergesExactly()
+	merges := f.changes.OnlyAppends() || !f.changes.BeganEmpty() || f.lease.Is(leasing.InPlace) && f.mergesExactly()
 	return merges && f.changes.Exact() && len(f.indeterminate) == 0 && !f.lockedChange && !f.isLocked()
 }
 
@@ -117,10 +118,10 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 	if s.unpublished {
 		return nil, f.rebase(a, false)
 	}
-	mayStillReplace := f.stage == undecided && f.hasRivals()
+	mayStillReplace := f.lease.Is(leasing.Undecided) && f.lease.HasRivals()
 	f.follow(a, f.isLocked())
 	if mayStillReplace {
-		f.setStage(undecided)
+		f.lease.SetStage(leasing.Undecided)
 	}
 	return nil, nil
 }
@@ -132,7 +133,7 @@ func (f *changeable) adopt(version *client.Attr) {
 		f.fs.names.put(f.node, f.info().at)
 	}
 	defer f.contentMoved(f.body.Size())
-	f.setStage(inPlace)
+	f.lease.SetStage(leasing.InPlace)
 	f.body.Reset()
 	f.body.SetBase(f.fs.openReader(version.ID, f.user), version.Size)
 	f.setVersion(version)

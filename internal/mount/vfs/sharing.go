@@ -7,7 +7,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/share"
-	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/spool"
@@ -54,7 +53,7 @@ func (f *changeable) retainBase(ctx context.Context) {
 	s, shares := f.info(), f.fs.client.SharesSpans()
 	base, published := f.body.Origin().(*lazyReader)
 	cheap := f.hasCheapVersions()
-	if !published || !s.unpublished && (!s.HasName() && s.Standing != claim.MovedAway || !cheap) {
+	if !published || !s.unpublished && (!s.Exists() || !cheap) {
 		return
 	}
 	if a, err := f.fs.lookupVersion(ctx, s.at, f.first); err != nil || a != nil && a.ID == s.id {

@@ -59,12 +59,12 @@ func (f *file) start(ctx context.Context, by origin) (err error) {
 	}
 	if err = f.leaseNewFile(ctx, by); err == nil {
 		f.claim.Become(claim.Named)
-		if l := f.lease.Load(); l != nil {
+		if l := f.lease.Lease(); l != nil {
 			defer l.Resume()
 		}
 		if c := f.changeable.Load(); c != nil && by.h.announces() {
 			f.claim.SetNaming(claim.Postponed)
-			if !f.lease.Load().Postpone() {
+			if !f.lease.Lease().Postpone() {
 				err = c.announce()
 			}
 		}

@@ -51,15 +51,14 @@ func (f writeOnce) sendBlank() (*client.Succession, error) {
 	}
 	next := &client.Succession{New: true, Exclusive: true, MayDefer: true}
 	err := f.send(next)
-	if l := f.lease.Load(); f.lostRace(err) && l != nil {
-		if err := l.Refresh(f.fs.ctx); err != nil {
+	if f.lostRace(err) && f.lease.Exists() {
+		if s, err := f.lease.Refresh(f.fs.ctx, false); err != nil {
 			return nil, err
-		}
-		if l.State().File != 0 { // another mount has published it
+		} else if s.File != 0 { // another mount has published it
 			f.yield()
 			return nil, nil
 		}
-		f.endLease() // it has ended in the shard, and an empty file needs none
+		f.lease.End() // it has ended in the shard, and an empty file needs none
 		err = f.send(next)
 	}
 	if eggs.KindOf(err) != eggs.Exist {
@@ -78,7 +77,7 @@ func (f writeOnce) yield() {
 
 // succession gives the content to all names of the overwritten file, if that has been linked.
 func (f writeOnce) succession(try, _ int) (*client.Succession, error) {
-	if f.lease.Load() != nil {
+	if f.lease.Exists() {
 		return f.leasedSuccession(try)
 	}
 	next, err := f.findReplaced(try == 0)
@@ -95,28 +94,28 @@ func (f writeOnce) leasedSuccession(try int) (*client.Succession, error) {
 	if err := f.renewLease(ctx); err != nil || !f.hasName() {
 		return nil, err
 	}
-	if f.lease.Load().State().File != 0 {
+	if f.lease.State().File != 0 {
 		if err := f.endReservationIfTaken(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if f.isExclusive() || try == 0 && f.lease.Load().State().File == 0 { // the name is usually still free
+	if f.isExclusive() || try == 0 && f.lease.State().File == 0 { // the name is usually still free
 		return &client.Succession{New: true, MayDefer: true}, nil
 	}
 	e, err := f.locate(ctx)
 	if err != nil || !f.hasName() {
 		return nil, err
 	}
-	s := f.lease.Load().State()
+	s := f.lease.State()
 	if s.Dir != f.info().at.dir {
 		return f.leasedSuccession(try)
 	}
 	isSiblings := f.isSiblings(e.Target)
-	if e.Target != 0 && e.Target != f.leasedOn && !f.written && (!isSiblings || f.isIdle()) {
+	if e.Target != 0 && !f.lease.IsBase(e.Target) && !f.lease.History().Written && (!isSiblings || f.isIdle()) {
 		f.yield()
 		return nil, nil
 	}
-	sameFile := !f.unrelated && !s.Unleased && !isSiblings
+	sameFile := !f.lease.History().Unrelated && !s.Unleased && !isSiblings
 	if own := f.currentAttr(); sameFile && f.base.ID == 0 && isRegular(e.Attr) && !grantsMore(e.Attr, &own) {
 		f.chooseAttrBase(e.Attr) // both have created it, and it may have been made private since
 	}
@@ -192,7 +191,7 @@ func (f *changeable) succession(try, notFree int) (*client.Succession, error) {
 	if try > 1 {
 		time.Sleep(rand.N(min(time.Millisecond<<min(try-1, 10), maxConflictPause)))
 	}
-	if err := f.secureLease(f.fs.ctx); err != nil || !f.hasName() && f.standing() != claim.MovedAway {
+	if err := f.secureLease(f.fs.ctx); err != nil || !f.claim.Now().Exists() {
 		return nil, err
 	}
 	if f.needsTurn(try) {
@@ -202,12 +201,16 @@ func (f *changeable) succession(try, notFree int) (*client.Succession, error) {
 	if next == nil {
 		return nil, err
 	}
-	if lost, err := f.lostLeaseElsewhere(); err != nil {
-		return nil, err
-	} else if lost {
-		return f.succession(try, notFree)
+	// No fence refuses the link if the file has left its lease's directory. The link's condition covers an eviction
+	// after this check, since that follows the lookup of the version to replace.
+	if f.lease.State().Dir != f.info().at.dir {
+		if s, err := f.lease.Refresh(f.fs.ctx, true); err != nil {
+			return nil, err
+		} else if s.Lost {
+			return f.succession(try, notFree)
+		}
 	}
-	next.New = next.New && (notFree < maxFreeTries || f.lease.Load() != nil || f.isGuarded())
+	next.New = next.New && (notFree < maxFreeTries || f.lease.Exists() || f.isGuarded())
 	return next, nil
 }
 

@@ -3,6 +3,7 @@ package vfs
 import (
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/leasing"
 )
 
 // minTurnBytes is how many unpublished bytes make a repeated upload dearer than the two commits of a turn.
@@ -30,7 +31,6 @@ func (f *changeable) endTurn() {
 
 // needsTurn reports whether the next try of a publish is worth a turn. io is held.
 func (f *changeable) needsTurn(try int) bool {
-	l := f.lease.Load()
-	isShared := l != nil && f.id != 0 && f.stage == inPlace && !l.State().Rights.IsAll()
+	isShared := f.lease.Shared() && f.id != 0 && f.lease.Is(leasing.InPlace)
 	return isShared && f.turn == nil && (try >= 2 || f.changes.Bytes() >= minTurnBytes)
 }

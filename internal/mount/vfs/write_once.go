@@ -28,7 +28,7 @@ func (f writeOnce) onFirstChange(e closing.Event) error {
 func (writeOnce) placeWrite(_ origin, off int64, appends bool) (int64, bool) { return off, appends }
 
 func (f writeOnce) onFsync() error {
-	if f.lease.Load() != nil && f.hasName() {
+	if f.lease.Exists() && f.hasName() {
 		if err := f.renewLease(f.fs.ctx); f.err != nil {
 			return err
 		}
@@ -54,7 +54,8 @@ func (f writeOnce) commit() error {
 	}
 	w := f.writer
 	f.committed(next, start)
-	f.notePublished()
+	f.lease.Published(f.id, f.info().at.name)
+	f.lease.End()
 	if f.durable {
 		return f.syncPublished(w)
 	}
@@ -90,7 +91,7 @@ func (f writeOnce) publishedVersion() (*client.Attr, error) {
 }
 
 func (f writeOnce) beforeRename() error {
-	if s := f.info(); f.lease.Load() == nil || !s.HasName() || f.err != nil {
+	if s := f.info(); !f.lease.Exists() || !s.HasName() || f.err != nil {
 		return nil
 	}
 	if err := f.endReservationIfTaken(f.fs.ctx); err != nil || f.isExclusive() {
@@ -123,7 +124,7 @@ func (f writeOnce) allowChanges(ctx context.Context) error {
 	if f.state == finished {
 		f.setState(clean)
 	}
-	f.endLease()
+	f.lease.End()
 	f.pages.Outdated()
 	f.changeable.Store(&changeable{file: f.file})
 	if s.Taken && s.id == 0 && !s.IsBlank() {

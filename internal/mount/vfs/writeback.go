@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/internal/mount/claim"
+	"eggsfs/internal/mount/leasing"
 	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/writeback"
@@ -17,7 +18,7 @@ func (f *file) dueWriteback() writeback.Action {
 		return writeback.Wait
 	}
 	c := &f.changes
-	fillsEmptyVersion := f.id != 0 && f.stage == inPlace && !c.Discards() && !c.AtEnd()
+	fillsEmptyVersion := f.id != 0 && f.lease.Is(leasing.InPlace) && !c.Discards() && !c.AtEnd()
 	return f.writeback.AtPoll(writeback.File{
 		Changeable: f.isChangeable(),
 		Grows:      f.id == 0 || f.claim.Now().Naming == claim.Announced || c.BeganEmpty() || c.AtEnd(),

@@ -43,9 +43,8 @@ func (f *file) writeBody(p []byte, off int64) error {
 // isInterleaved reports whether a write leaves a short gap, which another mount may fill. A stream would store zeros
 // there, and none of its spans could be shared. io is held.
 func (f *file) isInterleaved(off int64) bool {
-	l, gap := f.lease.Load(), off-f.body.Size()
-	return gap > 0 && gap < streams.MinSpan && f.body.Size() > 0 && f.isChangeable() && l != nil &&
-		!l.State().Rights.IsAll()
+	gap := off - f.body.Size()
+	return gap > 0 && gap < streams.MinSpan && f.body.Size() > 0 && f.isChangeable() && f.lease.Shared()
 }
 
 // newWriter creates another writer for the same name, which shares the registration and the reservation of the

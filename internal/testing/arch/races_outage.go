@@ -24,4 +24,25 @@ var outageRaces = []Race{
 		"requests.begin waits for the abandoned requests of its scope",
 		cut("fuse/requests.go", "if o.waits && a.holds &&", "if o.waits && !OFF && a.holds &&"),
 	},
+	{
+		"an evicted mount first learns of its file's move", "internal/mount/vfs", "TestEvictionAtEveryWait//linked",
+		"Holder.Transfer checks the old lease after the grant",
+		off("internal/mount/leasing/holder.go", "old, err = h.Refresh(ctx, !old.Lost)"),
+	},
+	{
+		"an eviction between a grant and its lookup", "internal/mount/vfs", "TestEvictionAtEveryWait/in_place/shared",
+		"Holder.Located checks the lease after the lookup",
+		cut("internal/mount/leasing/holder.go", "if err == nil && !s.Lost {", "if err == nil && (!s.Lost || OFF) {"),
+	},
+	{
+		"an eviction within an exclusive rename", "internal/mount/vfs", "TestEvictionAtEveryWait/exclusive",
+		"renameNew confirms the name after its last wait",
+		off("internal/mount/vfs/dir.go", "err = leases.ConfirmName(ctx, to.dir, to.name)"),
+	},
+	{
+		"a file gets a new version while a chmod waits", "internal/mount/vfs", "TestEvictionAtEveryWait/chmod",
+		"changeCurrent counts its tries, and not their time",
+		cut("internal/mount/vfs/attr_published.go", "for range maxLinkWait / sealPause {",
+			"for start := time.Now(); !OFF || time.Since(start) < maxLinkWait; {"),
+	},
 }

@@ -16,7 +16,8 @@ var Leases = []patch.Patch{
 	},
 	{
 		Name: "recall-admits-second-writer", // of a write-once file
-		Cuts: patch.Replace("internal/mount/vfs/lease_recall.go", "case !f.written:", "case !f.written || OFF:"),
+		Cuts: patch.Replace("internal/mount/vfs/lease_recall.go", "case !f.lease.History().Written:",
+			"case !f.lease.History().Written || OFF:"),
 	},
 	{
 		Name: "grant-replays-nothing", // a read beside unpublished changes uses the old version
