@@ -3,13 +3,16 @@
 package memnet
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -35,25 +38,26 @@ type hosts struct{ from, to string }
 // Network connects hosts in memory, with streams and packets. Both take some time, and can be delayed, lost and
 // broken.
 type Network struct {
+	seed  uint64
 	paths atomic.Pointer[map[hosts]Path] // only those with a fault
 
 	mu      sync.Mutex
-	rng     *rand.Rand
+	dials   map[hosts]int    // by host and address
 	ports   map[string]*port // by address
 	sockets map[string]*socket
-	conns   map[*conn]struct{}
+	conns   map[*conn]string   // with a name that orders them
 	traffic map[string]Traffic // by host
 	links   map[string]*link   // by host; only those with a limited rate
 	changed chan struct{}      // closed when paths change
-	used    int                // ports assigned to callers that asked for any
+	used    map[string]int     // by host: ports assigned to callers that asked for any
 }
 
 // New returns a network. Its random delays and losses come from a seed.
 func New(seed uint64) *Network {
 	n := &Network{
-		rng: rand.New(rand.NewPCG(seed, 1)), ports: map[string]*port{}, sockets: map[string]*socket{},
-		conns: map[*conn]struct{}{}, changed: make(chan struct{}), traffic: map[string]Traffic{},
-		links: map[string]*link{},
+		seed: seed, dials: map[hosts]int{}, ports: map[string]*port{}, sockets: map[string]*socket{},
+		conns: map[*conn]string{}, changed: make(chan struct{}), traffic: map[string]Traffic{},
+		links: map[string]*link{}, used: map[string]int{},
 	}
 	n.paths.Store(&map[hosts]Path{})
 	return n
@@ -84,28 +88,34 @@ func (n *Network) Heal() {
 func (n *Network) wakeAll() {
 	close(n.changed)
 	n.changed = make(chan struct{})
-	for c := range n.conns {
-		go c.in.wake()
-		go c.out.wake()
-	}
+	conns := n.orderedConns()
+	go func() {
+		for _, c := range conns {
+			c.in.wake()
+			c.out.wake()
+		}
+	}()
+}
+
+// orderedConns returns the connections in an order that repeats. mu is held.
+func (n *Network) orderedConns() []*conn {
+	return slices.SortedFunc(maps.Keys(n.conns), func(a, b *conn) int { return cmp.Compare(n.conns[a], n.conns[b]) })
 }
 
 func (n *Network) path(from, to string) Path { return (*n.paths.Load())[hosts{from, to}] }
 
 func (n *Network) cut(from, to string) bool { return n.path(from, to).Cut }
 
-// random returns a number below max. Goroutines draw in any order, so runs with the same seed differ.
-func (n *Network) random(max int64) int64 {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.rng.Int64N(max)
+// generator returns that of one sender. If senders shared one, each reordering would change all later delays.
+func (n *Network) generator(sender string) *rand.Rand {
+	return rand.New(rand.NewPCG(n.seed, uint64(crc32.ChecksumIEEE([]byte(sender)))))
 }
 
 // delay returns how long what is sent now takes.
-func (n *Network) delay(from, to string) time.Duration {
+func (n *Network) delay(rng *rand.Rand, from, to string) time.Duration {
 	p := n.path(from, to)
-	d := leastDelay + time.Duration(n.random(int64(jitter))) + p.Delay
-	if p.Lossy && n.random(3) == 0 {
+	d := leastDelay + time.Duration(rng.Int64N(int64(jitter))) + p.Delay
+	if p.Lossy && rng.IntN(3) == 0 {
 		d += resend
 	}
 	return d
@@ -151,12 +161,7 @@ func (n *Network) count(from, to string, packet bool, bytes int) {
 // Down resets all connections of a host, as the end of a process does.
 func (n *Network) Down(host string) {
 	n.mu.Lock()
-	var some []*conn
-	for c := range n.conns {
-		if c.out.from == host {
-			some = append(some, c)
-		}
-	}
+	some := slices.DeleteFunc(n.orderedConns(), func(c *conn) bool { return c.out.from != host })
 	n.mu.Unlock()
 	for _, c := range some {
 		c.close(true)
@@ -190,8 +195,8 @@ func address(s string) (*net.TCPAddr, error) {
 // assignPort assigns a port if the caller asked for port 0. mu is held.
 func (n *Network) assignPort(a *net.TCPAddr) {
 	if a.Port == 0 {
-		n.used++
-		a.Port = 40000 + n.used%20000
+		n.used[a.IP.String()]++
+		a.Port = 40000 + n.used[a.IP.String()]%20000
 	}
 }
 
@@ -277,8 +282,13 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 			return fail(ctx.Err())
 		}
 	}
+	n.mu.Lock()
+	n.dials[hosts{h.IP, addr}]++
+	name := fmt.Sprint(h.IP, " ", addr, " ", n.dials[hosts{h.IP, addr}])
+	n.mu.Unlock()
+	there, back := newStream(n, name, h.IP, to), newStream(n, name+" back", to, h.IP)
 	select {
-	case <-time.After(n.delay(h.IP, to) + n.delay(to, h.IP)):
+	case <-time.After(there.delay() + back.delay()):
 	case <-ctx.Done():
 		return fail(ctx.Err())
 	}
@@ -290,7 +300,6 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	local := &net.TCPAddr{IP: net.ParseIP(h.IP)}
 	n.assignPort(local)
-	there, back := newStream(n, h.IP, to), newStream(n, to, h.IP)
 	mine := &conn{in: back, out: there, local: local, remote: a}
 	theirs := &conn{in: there, out: back, local: a, remote: local}
 	mine.forget, theirs.forget = func() { n.forget(mine) }, func() { n.forget(theirs) }
@@ -299,6 +308,6 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	default:
 		return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 	}
-	n.conns[mine], n.conns[theirs] = struct{}{}, struct{}{}
+	n.conns[mine], n.conns[theirs] = name, name+" back"
 	return mine, nil
 }

@@ -2,6 +2,7 @@ package memnet
 
 import (
 	"errors"
+	"math/rand/v2"
 	"net"
 	"os"
 	"sync"
@@ -16,6 +17,9 @@ type socket struct {
 	in     chan packet
 	closed chan struct{}
 	once   sync.Once
+
+	mu   sync.Mutex
+	rngs map[string]*rand.Rand // by destination host
 }
 
 type packet struct {
@@ -37,6 +41,7 @@ func (h *Host) ListenPacket(addr string) (net.PacketConn, error) {
 		return nil, &net.OpError{Op: "listen", Net: "udp", Addr: u, Err: os.NewSyscallError("bind", syscall.EADDRINUSE)}
 	}
 	s := &socket{net: h.net, addr: u, in: make(chan packet, 256), closed: make(chan struct{})}
+	s.rngs = map[string]*rand.Rand{}
 	h.net.sockets[u.String()] = s
 	return s, nil
 }
@@ -59,10 +64,15 @@ func (s *socket) WriteTo(b []byte, to net.Addr) (int, error) {
 	p := packet{append([]byte(nil), b...), s.addr}
 	from := s.addr.IP.String()
 	s.net.count(from, host, true, len(b))
-	if s.net.path(from, host).Lossy && s.net.random(3) == 0 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.rngs[host] == nil {
+		s.rngs[host] = s.net.generator(s.addr.String() + " " + host)
+	}
+	if s.net.path(from, host).Lossy && s.rngs[host].IntN(3) == 0 {
 		return len(b), nil
 	}
-	time.AfterFunc(s.net.delay(from, host), func() {
+	time.AfterFunc(s.net.delay(s.rngs[host], from, host), func() {
 		s.net.mu.Lock()
 		d := s.net.sockets[to.String()]
 		s.net.mu.Unlock()

@@ -74,7 +74,7 @@ func (s *stream) transmit() {
 		} else {
 			s.unsent = slices.Delete(s.unsent, 0, 1)
 		}
-		s.last = later(s.last, later(passed, time.Now()).Add(s.net.delay(s.from, s.to)))
+		s.last = later(s.last, later(passed, time.Now()).Add(s.delay()))
 		p.due = s.last
 		s.inflight = append(s.inflight, p)
 		s.cond.Broadcast()

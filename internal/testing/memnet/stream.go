@@ -2,6 +2,7 @@ package memnet
 
 import (
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"sync"
@@ -27,6 +28,7 @@ type stream struct {
 
 	mu          sync.Mutex
 	cond        *sync.Cond
+	rng         *rand.Rand
 	unsent      []segment // waiting for a link with a limited rate
 	onLink      bool      // the last segment is still passing such a link
 	consumed    uint64    // bytes that were read
@@ -40,11 +42,14 @@ type stream struct {
 	sendBy      time.Time
 }
 
-func newStream(n *Network, from, to string) *stream {
-	s := &stream{net: n, from: from, to: to}
+func newStream(n *Network, name, from, to string) *stream {
+	s := &stream{net: n, from: from, to: to, rng: n.generator(name)}
 	s.cond = sync.NewCond(&s.mu)
 	return s
 }
+
+// delay returns how long the next segment takes. mu is held.
+func (s *stream) delay() time.Duration { return s.net.delay(s.rng, s.from, s.to) }
 
 // wake wakes all waiters.
 func (s *stream) wake() {
