@@ -47,10 +47,12 @@ build-csi:
 	$(GO) build -C $(CSI) -ldflags '$(LDFLAGS)' -o $(abspath $(BIN))/ .
 
 cluster: ## start three nodes on loopback under run/, mount at run/mnt, stop on Ctrl-C
-	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
+	GOGC=400 $(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
 	@[ "$$(id -u)" = 0 ] || tools/needs.sh fusermount3
 	@$(BIN)/eggs dev --nodes 3 --data run --mount run/mnt --changeable work
 
+# A target with a comment that starts with #- is a suite.
+SUITES := $(shell sed -nE 's/^([a-z0-9-]+):.*[#]- .*/\1/p' tools/suites.mk)
 include tools/test.mk tools/suites.mk
 
 # $(call programs,DIRECTORY,ENVIRONMENT) builds the programs that users get.

@@ -380,7 +380,7 @@ func TestPowerLoss(t *testing.T) {
 			h.mu.Lock()
 			defer h.mu.Unlock()
 			for _, survives := range []float64{0, 0.5, 0.9, 1} {
-				if v.rng.IntN(seed.Sample(byLayout(24, 80), 1)) == 0 {
+				if v.rng.IntN(seed.Sample(t, byLayout(24, 80), 1)) == 0 {
 					c := crash{fmt.Sprint(op, " ", name, ", ", survives), map[string][]byte{}, maps.Clone(h.promises)}
 					v.image(c.files, ".", survives)
 					crashes = append(crashes, c)
@@ -419,7 +419,7 @@ func TestFailureAtEachCall(t *testing.T) {
 	when := ""
 	runs := map[error]int{}
 	defer func() { t.Log("runs:", runs, "the last failure:", when) }()
-	stride := seed.Sample(byLayout(90, 200), 1)
+	stride := seed.Sample(t, byLayout(90, 200), 1)
 	for _, errno := range []error{syscall.ENOSPC, syscall.EIO} {
 		for n, reached := int64(1+rng.IntN(stride)), true; reached; n += int64(stride) {
 			synctest.Test(t, func(t *testing.T) { // each erase of a hard disk waits for others

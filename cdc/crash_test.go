@@ -278,7 +278,7 @@ func numbered(dump string, made []uint64) string {
 func TestCrash(t *testing.T) {
 	needs.Time(t)
 	faultless := map[string]string{} // the outcome without a fault
-	stride := seed.Sample(3, 1)
+	stride := seed.Sample(t, 3, 1)
 	for i, sc := range scenarios {
 		for j, f := range faults {
 			last := sc.steps + 1

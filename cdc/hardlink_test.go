@@ -99,7 +99,7 @@ func TestCrashOfHardLink(t *testing.T) {
 	}
 	replaces := func(name string) func(*linkScene) { return func(s *linkScene) { s.testCluster.file(s.dir, name) } }
 	removes := func(s *linkScene) { s.remove("a") }
-	crashOnShards(t, seed.Sample(4, 1), []scenario{
+	crashOnShards(t, seed.Sample(t, 4, 1), []scenario{
 		{"first link", linkScenario(anchor, nil), eggs.Other, 3, false},
 		{"first link of a replaced file", linkScenario(anchor, replaces("a")), eggs.Conflict, 3, false},
 		{"first link of a deleted file", linkScenario(anchor, removes), eggs.NotExist, 3, false},

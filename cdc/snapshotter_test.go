@@ -90,7 +90,7 @@ func TestCrashOfSnapshot(t *testing.T) {
 			all = append(all, crash{f, phase*eggs.Shards + 1}, crash{f, (phase + 1) * eggs.Shards})
 		}
 	}
-	for _, c := range all[:seed.Sample(2, len(all))] {
+	for _, c := range all[:seed.Sample(t, 2, len(all))] {
 		t.Run(fmt.Sprint(c.name, " ", c.step), func(t *testing.T) {
 			withShards(t, func(w *testCluster, _ *realShards) {
 				w.inject(c.fault, c.step)

@@ -132,7 +132,7 @@ func TestCrashInVolume(t *testing.T) {
 		return mkdir(v, "d")
 	}
 	confinedMkdir := in(func(w *testCluster, v uint64) *wire.CdcRequest { return w.confined(v, far(w, v)) })
-	crashOnShards(t, seed.Sample(8, 1), []scenario{
+	crashOnShards(t, seed.Sample(t, 8, 1), []scenario{
 		{"make", func(*testCluster) *wire.CdcRequest { return makeVolume(root, "v") }, eggs.Other, 2, false},
 		{"make under a taken name", in(func(*testCluster, uint64) *wire.CdcRequest {
 			return makeVolume(root, "v")

@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -176,7 +175,7 @@ func TestRestoreTreeOfLinks(t *testing.T) {
 // and a recursive restore brings that back, except for what it reports as renamed.
 func TestRandomLinkHistory(t *testing.T) {
 	_, c := newCluster(t, memcluster.Config{})
-	r := rand.New(rand.NewPCG(uint64(seed.Get(t)), 0))
+	r := seed.Rand(t, 0)
 	dirs := map[string]eggs.InodeID{"/": eggs.Root, "/far/": farDir(t, c)}
 	pick := func() (path string, dir eggs.InodeID, name string) {
 		path, name = []string{"/", "/far/"}[r.IntN(2)], fmt.Sprint(r.IntN(3))

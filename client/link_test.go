@@ -137,7 +137,7 @@ func testLinkCounts(t *testing.T, o client.Options) {
 	}
 	must(t, c.RemoveAll(bg, eggs.Root))
 	must(t, c.Sync(bg))
-	if !o.WriteBehind && seed.Sample(true, false) { // the collection takes most of the test's time
+	if !o.WriteBehind && seed.Sample(t, true, false) { // the collection takes most of the test's time
 		return
 	}
 	c.Close()

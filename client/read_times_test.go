@@ -29,7 +29,7 @@ func putUnread(t *testing.T, c client.API, dir eggs.InodeID, name string) eggs.I
 func TestReadTimesOfDataSet(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w, c := newCluster(t, memcluster.Config{Nodes: 1, Disks: 1, Network: inMemory(t)})
-		ctx, count := t.Context(), seed.Sample(1500, 10_000)
+		ctx, count := t.Context(), seed.Sample(t, 1500, 10_000)
 		dir := mkdir(t, c, eggs.Root, "data")
 		var files []eggs.InodeID
 		for i := range count {

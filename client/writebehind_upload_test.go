@@ -445,7 +445,7 @@ func TestFenceOfJoinedLinks(t *testing.T) {
 func TestManyLargeWriters(t *testing.T) {
 	withUploads(t, time.Minute, func(x *writeBehindTest) {
 		x.eachDisk(func(d *memcluster.Disk) { d.Discard() })
-		data, writers := content(4<<20), seed.Sample(32, 200)
+		data, writers := content(4<<20), seed.Sample(t, 32, 200)
 		var all sync.WaitGroup
 		var open, peak atomic.Int64
 		errs := make([]error, writers)

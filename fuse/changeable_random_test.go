@@ -1,7 +1,6 @@
 package fuse
 
 import (
-	"flag"
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
@@ -16,11 +15,6 @@ import (
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/seed"
-)
-
-var (
-	randomRuns = flag.Int("runs", 10, "seeds of TestRandomFiles")
-	changeRuns = flag.Int("change-runs", 1, "seeds of TestRandomChanges")
 )
 
 var randomNames = []string{"a", "b", "c", "d/a"}
@@ -111,7 +105,7 @@ func TestRandomFiles(t *testing.T) {
 	}
 	r := newChangeable(t, func(c *Config) { c.FileMemory, c.Logger = spool.MinMemory, nil })
 	local := t.TempDir()
-	for seed := range seed.Runs(t, *randomRuns) {
+	for seed := range seed.Runs(t, 10) {
 		name := fmt.Sprint(seed)
 		dirs := []string{r.path(name), r.other(name)}
 		plain := &randomDir{dir: filepath.Join(local, name), rand: rand.New(rand.NewPCG(seed, 0))}

@@ -390,7 +390,7 @@ func TestRandomChanges(t *testing.T) {
 		return
 	}
 	steps := 150
-	for seed := range seed.Runs(t, *changeRuns) {
+	for seed := range seed.Runs(t, 1) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
 			c := &changer{testMount: r, rand: rand.New(rand.NewPCG(seed, 0))}

@@ -108,7 +108,7 @@ func TestLinkOpenFile(t *testing.T) {
 // TestLinkLargeOpenFile: unsquashfs links a file while another thread writes it.
 func TestLinkLargeOpenFile(t *testing.T) {
 	r := newClusterMount(t, false, false, func(c *Config) { c.FileMemory, c.SpillMax = spool.MinMemory, mib })
-	data := randomBytes(seed.Rand(t, 0), 6*mib)
+	data := randomBytes(seed.Content(t, 0), 6*mib)
 	f := r.open("a", os.O_CREATE|os.O_WRONLY)
 	r.write(f, string(data[:2*mib]))
 	r.ok(os.Link(r.path("a"), r.path("far/b")))

@@ -2,7 +2,6 @@ package fuse
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
@@ -22,11 +21,6 @@ import (
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
-)
-
-var (
-	sharedRuns = flag.Int("shared-runs", 12, "seeds of TestRandomMounts")
-	sharedSeed = flag.Uint64("shared-seed", 0, "the only seed of TestRandomMounts")
 )
 
 const (
@@ -52,11 +46,7 @@ func TestRandomMounts(t *testing.T) {
 		return
 	}
 	c := newSharedCluster(t)
-	seeds := seed.Runs(t, *sharedRuns)
-	if *sharedSeed != 0 {
-		seeds = slices.Values([]uint64{*sharedSeed})
-	}
-	for seed := range seeds {
+	for seed := range seed.Runs(t, 12) {
 		for _, w := range sharedWorkloads {
 			c.check(w, seed)
 		}
@@ -124,7 +114,7 @@ func (c *sharedCluster) check(w sharedWorkload, seed uint64) {
 			steps, failure = fewer, shorter
 		}
 	}
-	c.Fatalf("%s, -shared-seed %d:\n%s", w.name, seed, failure)
+	c.Fatalf("%s, EGGS_SEED=%d:\n%s", w.name, seed, failure)
 }
 
 // run takes some steps of a seed in a new directory. It returns the calls up to the first wrong result, or "".

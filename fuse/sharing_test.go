@@ -111,7 +111,7 @@ func TestAppendSendsTheLine(t *testing.T) {
 		return
 	}
 	r := newClusterMount(t, true, false)
-	want := randomBytes(seed.Rand(t, 0), 6*mib+100)
+	want := randomBytes(seed.Content(t, 0), 6*mib+100)
 	r.ok(os.WriteFile(r.path("log"), want, 0o644))
 	if sent := r.sent(func() { r.sh(`for i in $(seq 100 140); do echo $i >> log; echo $i >> "$O/log"; done`) }); sent > 0 {
 		t.Errorf("short lines sent %d bytes of blocks", sent)
@@ -138,7 +138,7 @@ func TestCopySharesSpans(t *testing.T) {
 	for _, changeable := range []bool{false, true} {
 		t.Run(fmt.Sprint("changeable=", changeable), func(t *testing.T) {
 			r := newClusterMount(t, changeable, !changeable)
-			want := randomBytes(seed.Rand(t, 0), 3*mib+5)
+			want := randomBytes(seed.Content(t, 0), 3*mib+5)
 			r.ok(os.WriteFile(r.path("a"), want, 0o644))
 			r.ok(r.clients[0].Sync(t.Context()))
 			if sent := r.sent(func() { r.sh(`cp a b; cp -p a far/c; cp "$O/far/c" "$O/d"; cp d b`) }); sent > 0 {
@@ -162,7 +162,7 @@ func TestCopySharesSpans(t *testing.T) {
 // TestCopyOutlivesSourceBeforeClose: the source is collected between copy_file_range and the close of the copy.
 func TestCopyOutlivesSourceBeforeClose(t *testing.T) {
 	r := newClusterMount(t, false, false)
-	want := randomBytes(seed.Rand(t, 0), 2*mib)
+	want := randomBytes(seed.Content(t, 0), 2*mib)
 	r.ok(os.WriteFile(r.path("a"), want, 0o644))
 	to, err := os.Create(r.path("far/b"))
 	r.ok(err)
@@ -180,7 +180,7 @@ func TestCopyOutlivesSourceBeforeClose(t *testing.T) {
 // TestChangeOutlivesItsBase: another mount replaces the version that an open file builds on, and it is collected.
 func TestChangeOutlivesItsBase(t *testing.T) {
 	r := newClusterMount(t, true, false)
-	rnd := seed.Rand(t, 0)
+	rnd := seed.Content(t, 0)
 	old, next := randomBytes(rnd, 3*mib), randomBytes(rnd, 3*mib)
 	r.ok(os.WriteFile(filepath.Join(r.otherDir, "f"), old, 0o644)) // so that this mount has no pages of it
 	f, err := os.OpenFile(r.path("f"), os.O_RDWR, 0)

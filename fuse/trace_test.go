@@ -32,7 +32,7 @@ func TestDebugKeepsOptionalMethods(t *testing.T) {
 	r := newClusterMount(t, false, false, func(c *Config) {
 		c.Debug, c.Client = true, fileListings{hooked(c), &called}
 	})
-	want := randomBytes(seed.Rand(t, 0), 4*mib)
+	want := randomBytes(seed.Content(t, 0), 4*mib)
 	r.ok(os.WriteFile(r.path("f"), want, 0o644))
 	if sent := r.sent(func() { r.copyRange("f", "copy") }); sent > 0 {
 		t.Errorf("the copy sent %d bytes of blocks", sent)

@@ -14,6 +14,7 @@ import (
 	gofs "github.com/hanwen/go-fuse/v2/fs"
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/programs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -60,7 +61,7 @@ func TestMainJob(t *testing.T) {
 // tryMount reports why this user may not mount. It uses an empty file system, so that no fault of eggsfuse can turn
 // the test off.
 func tryMount(t *testing.T) error {
-	options := &gofs.Options{MountOptions: gofuse.MountOptions{DirectMount: os.Geteuid() == 0}}
+	options := &gofs.Options{MountOptions: gofuse.MountOptions{DirectMount: needs.Privileged(t)}}
 	server, err := gofs.Mount(t.TempDir(), &gofs.Inode{}, options)
 	if err == nil {
 		require.NoError(t, server.Unmount())

@@ -356,7 +356,7 @@ func (x *linkShard) sharesSpans(id uint64) bool {
 
 // TestJoinOfManyRetainedParts: an upload may have 10,000 parts, which is more than a file can have extents.
 func TestJoinOfManyRetainedParts(t *testing.T) {
-	x, parts := newLinkShard(t, 1), make([]uint64, seed.Sample(maxExtents+1, 10_000))
+	x, parts := newLinkShard(t, 1), make([]uint64, seed.Sample(t, maxExtents+1, 10_000))
 	for i := range parts {
 		parts[i] = x.do(t, constructVerb, textVerb(0, "p"), publishVerb(x.dir, fmt.Sprint(i))).Results[0].GetConstructed().Id
 	}

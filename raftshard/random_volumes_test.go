@@ -50,7 +50,7 @@ type randomVolumes struct {
 // TestRandomVolumes mixes copies, joins, hard links and collection in two volumes and outside. After each request the
 // invariants hold, no inode has changed its volume, and a confined key has changed only its own volume (60).
 func TestRandomVolumes(t *testing.T) {
-	for run := range seed.Sample(1, 20) {
+	for run := range seed.Sample(t, 1, 20) {
 		runRandomVolumes(newLinkShard(t, eggs.Root.Shard()), seed.Rand(t, uint64(run)))
 	}
 }

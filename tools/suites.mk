@@ -4,8 +4,6 @@
 NEEDS_SHARING := tools/needs.sh fusermount3 ip nft git && \
   { /usr/bin/python3 -c 'import filelock' 2>/dev/null || tools/needs.sh python3-filelock; }
 
-# A target with a comment that starts with #- is a suite.
-SUITES := $(shell sed -nE 's/^([a-z0-9-]+):.*[#]- .*/\1/p' tools/suites.mk)
 .PHONY: jepsen sim bench long upgrade kubernetes-test guards mutants fuzz $(SUITES)
 
 jepsen: DEFAULT = mixed
@@ -29,7 +27,6 @@ upgrade: needs ## upgrade a cluster from each release while clients work; FROM=l
 
 KUBE_TOOLS ?= $(BIN)/kubernetes
 KUBE_FLAGS  = -tools $(abspath $(KUBE_TOOLS)) -programs $(abspath $(BIN))/static
-kubernetes-test: export CGO_ENABLED = 0
 kubernetes-test: ## install the Helm chart in a real Kubernetes, in a sandbox; PART=use/snapshots runs one part, KEEP=1 keeps the sandbox (25 minutes, as root)
 	@tools/needs.sh curl
 	@GO='$(GO)' tools/kubernetes-tools.sh $(KUBE_TOOLS) $(KUBE_PREFIX)
@@ -144,33 +141,36 @@ jepsen-soak: build #- inject all kinds of seeded faults for SOAK (8h), until the
 	@tools/needs.sh fusermount3 ip nft
 	@$(BIN)/eggsjepsen run --nodes 5 --time 2m --nemesis all --soak $(or $(SOAK),8h) --out run/soak $(JEPSEN)
 
-sim-metadata: #- simulate the metadata layer with SEEDS (2000) seeds; SEED=n replays one (10 minutes)
-	@$(GO) test ./internal/testing/sim -run TestSeeds -count=1 -timeout 7200s \
-	  -args $(if $(SEED),-seed $(SEED),-seeds $(or $(SEEDS),2000)) $(SIM)
+# $(call seeds,N) is go test for RUNS (or SEEDS, or N) seeds from FROM on, or for SEED alone.
+seeds = EGGS_SEED=$(or $(SEED),$(FROM),1) EGGS_RUNS=$(if $(SEED),1,$(or $(RUNS),$(SEEDS),$(1))) $(GO) test -count=1 -timeout 0
 
-sim-snapshots: #- simulate the metadata layer with named snapshots for SEEDS (1000) seeds; SEED=n replays one (8 minutes)
-	@$(GO) test ./internal/testing/sim -run $(if $(SEED),TestSeeds,TestSnapshots) -count=1 -timeout 7200s \
-	  -args $(if $(SEED),-seed $(SEED),-snapshot-seeds $(or $(SEEDS),1000)) $(SIM)
+sim-metadata: #- simulate the metadata layer for RUNS (2000) seeds; SEED=n replays one (10 minutes)
+	@$(call seeds,2000) ./internal/testing/sim -run TestSeeds -args $(SIM)
+
+sim-snapshots: #- simulate the metadata layer with named snapshots for RUNS (1000) seeds; SEED=n replays one (8 minutes)
+	@$(call seeds,1000) ./internal/testing/sim -run TestSnapshots -args $(SIM)
 
 sim-mutants: #- plant known bugs in the metadata, one by one, and check that the simulation finds each (3 minutes)
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/sim -run TestMutants -count=1 -timeout 7200s -v -args $(SIM)
 
 sim-models: needs #- run the model tests of the client, leases, restore, spool files and FUSE with more seeds than make check (minutes)
-	$(GO) test ./client -run TestModel -count=1 -timeout 2h -rapid.checks=200
-	$(GO) test ./internal/model/lease -run TestModel -count=1 -timeout 2h -seeds 500
-	$(GO) test ./internal/maintenance/treesync -run TestModel -count=1 -timeout 2h
-	$(GO) test ./internal/mount/spool -run Model -count=1 -timeout 2h -runs 100
-	$(GO) test ./fuse -run TestRandom -count=1 -timeout 2h -runs 100 -change-runs 10
+	$(call seeds,1) ./client -run TestModel -rapid.checks=200
+	$(call seeds,500) ./internal/model/lease -run TestModel
+	$(call seeds,1) ./internal/maintenance/treesync -run TestModel
+	$(call seeds,100) ./internal/mount/spool -run Model
+	$(call seeds,100) ./fuse -run TestRandom -skip TestRandomChanges
+	$(call seeds,10) ./fuse -run TestRandomChanges
 
 sim-mirror: #- kill a mirror after each request of a round, and run its procedures and hazards; SEED=n tries other changes (about a minute)
-	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/maintenance/mirror/... -count=1 -timeout 2h
+	$(call seeds,1) ./internal/maintenance/mirror/...
 
-sim-mounts: #- check several mounts for RUNS (300) seeds of single calls and SHARING_RUNS (50) of concurrent ones; SEED=n repeats one (5 minutes)
-	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/testing/mounts -count=1 -timeout 24h \
-	  -args $(if $(SEED),-runs 1 -sharing-runs 1,-runs $(or $(RUNS),300) -sharing-runs $(or $(SHARING_RUNS),50))
+sim-mounts: #- check several mounts for RUNS seeds of single calls (300), of concurrent ones (50), and on whole nodes (5); SEED=n repeats one (half an hour)
+	$(call seeds,300) ./internal/testing/mounts -run 'TestModel|TestExport'
+	$(call seeds,50) ./internal/testing/mounts -run 'TestSharing$$'
+	$(call seeds,5) ./internal/testing/mounts -run TestSharingOnNodes
 
 sim-shared: #- compare three real mounts and two users with a local directory, for RUNS (1000) seeds (7 minutes, as root)
-	@$(GO) test ./fuse -run TestRandomMounts -count=1 -timeout 2h -v -shared-runs $(or $(RUNS),1000)
+	@$(call seeds,1000) ./fuse -run TestRandomMounts -v
 
 sim-shared-mutants: #- plant known bugs in recall, replay and fencing, and check that the suite shared finds each (a minute, as root)
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./fuse -run TestMutants -count=1 -timeout 1h -v
@@ -179,15 +179,13 @@ sim-mounts-mutants: #- plant known bugs in close, rename, write conflicts, locks
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/mounts -run TestMutants -count=1 -timeout 7200s -v
 
 sim-whole: #- simulate RUNS (20) in-process clusters with a fake clock and seeded faults; SEED=n replays one
-	EGGS_WHOLE_RUNS=$(or $(RUNS),20) EGGS_WHOLE_ONLY=$(SEED) $(GO) test ./internal/testing/whole -count=1 -v -timeout 24h
+	$(call seeds,20) ./internal/testing/whole -run '^TestWhole$$' -v
 
 sim-features: #- check random operations of all features against a model, for RUNS (200) seeds; SEED=n repeats one (25 minutes)
-	EGGS_MODEL_RUNS=$(if $(SEED),1,$(or $(RUNS),200)) EGGS_MODEL_FROM=$(or $(SEED),$(FROM)) EGGS_MODEL_OPS=$(OPS) \
-	  $(GO) test ./internal/testing/whole -run '^TestModel$$' -count=1 -v -timeout 24h
+	EGGS_MODEL_OPS=$(OPS) $(call seeds,200) ./internal/testing/whole -run '^TestModel$$' -v
 
 sim-years: #- leave clusters alone for five years of outages and failing disks, for RUNS (100) seeds; SEED=n repeats one (25 minutes)
-	EGGS_YEARS_RUNS=$(if $(SEED),1,$(or $(RUNS),100)) EGGS_YEARS_FROM=$(or $(SEED),$(FROM)) \
-	  $(GO) test ./internal/testing/whole -run '^TestYears$$' -count=1 -v -timeout 24h
+	$(call seeds,100) ./internal/testing/whole -run '^TestYears$$' -v
 
 sim-years-mutants: #- plant known bugs in the handling of absent disks, corruption and clocks, and check that the suite years finds each (3 minutes)
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/whole -run TestMutants -count=1 -timeout 1h -v

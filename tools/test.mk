@@ -19,14 +19,18 @@ CHECKS    := check-main check-lint check-s3 check-csi check-upgrade check-faults
 
 .PHONY: test check $(CHECKS) deps needs explore race lint golden kernel-test updates
 
-# These targets use the same compiler flags, so that each finds what another has compiled. They need no C compiler, and
-# programs compile and link faster without debug information.
-SAME_FLAGS := cluster test check $(CHECKS) lint upgrade kernel-test
+# All development targets use the same compiler flags, so that each finds what another has compiled. They need no C
+# compiler, and programs compile and link faster without debug information. The packages have their own flags.
+SAME_FLAGS := build build-main build-s3 build-csi cluster test check $(CHECKS) lint explore race golden kernel-test \
+  upgrade kubernetes-test guards mutants fuzz $(SUITES)
+export GOWORK = off
+$(SAME_FLAGS): export GOWORK = auto
 $(SAME_FLAGS): export CGO_ENABLED = 0
 $(SAME_FLAGS): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-s
-$(SAME_FLAGS): LDFLAGS += -s
+build-main build-s3 build-csi cluster: LDFLAGS += -s
 # Compilers, linkers and linters spend much of their time collecting garbage.
-build test check lint: export GOGC = 400
+build build-main build-s3 build-csi test check lint explore: export GOGC = 400
+test: export GODEBUG = madvdontneed=0
 
 # $(call gotest,NAME,ARGUMENTS) runs go test and records its results. -vet=off: make lint does that.
 gotest = mkdir -p $(RESULTS) && $(TOOLS)/gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
@@ -47,7 +51,7 @@ test: $(TOOLS)/gotestsum ## run the quick tests; needs only Go, and no root (2 m
 	@echo "the fault harness and the upgrade test. To run everything, as root: make deps check"
 
 # What root creates in a user's checkout is given to that user, whose next make test writes there.
-GIVE_BACK := trap 'chown -f --reference=. run || :; chown -fhR --reference=. $(BIN) run/model run/whole run/jepsen || :' EXIT; \
+GIVE_BACK := trap 'chown -f --reference=. run || :; chown -fhR --reference=. $(BIN) run/model run/whole run/years run/jepsen run/explore || :' EXIT; \
   trap 'exit 130' INT;
 
 deps: ## install the programs that make check needs; starts no service (as root, on Debian)
@@ -62,14 +66,14 @@ C_COMPILER := gcc gencat
 needs:
 	@tools/needs.sh $(PROGRAMS)
 
-check: ## run everything that gates a change, and fail on a skipped test (half an hour, as root, after make deps)
+check: ## run everything that gates a change, and fail on a skipped test (45 minutes, as root, after make deps)
 	@[ "$$(id -u)" = 0 ] || { echo "make check needs root, for mounts and network namespaces. make test does not." >&2; exit 1; }
 	@tools/needs.sh $(PROGRAMS) $(C_COMPILER) promtool helm qemu-system-x86_64
-	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
 	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
-	+@$(GIVE_BACK) $(PHASE) build $(SUBMAKE) build $(TOOLS)/gotestsum LDFLAGS='$(LDFLAGS)'
+	+@$(GIVE_BACK) $(PHASE) build $(SUBMAKE) build $(TOOLS)/gotestsum
 	@# Two at a time, because many tests mostly wait.
-	+@$(GIVE_BACK) EGGS_TEST_BIN=$(abspath $(BIN)) $(PHASE) all-checks $(SUBMAKE) -k -j2 $(CHECKS:%=timed-%)
+	+@$(GIVE_BACK) EGGS_TEST_BIN=$(abspath $(BIN)) $(PHASE) all-checks $(SUBMAKE) -k -j2 $(CHECKS:%=timed-%) || \
+	  { cat $(RESULTS)/phases; exit 1; }
 	@echo; echo "The slowest tests:"
 	@cat $(RESULTS)/*.json | $(TOOLS)/gotestsum tool slowest --num 20 --jsonfile -
 	@echo; cat $(RESULTS)/phases
@@ -79,8 +83,9 @@ timed-check-%:
 
 check-main check-s3 check-csi check-upgrade check-race: $(TOOLS)/gotestsum
 
+# TESTED is the record of a make test of the same sources. What that has completed is neither linked nor run again.
 check-main:
-	@$(call gate,main,-p 3 ./...)
+	@tests=$(if $(TESTED),$$(tools/remaining.sh '$(TESTED)'),./...) && $(call gate,main,-p 3 $$tests)
 
 check-s3:
 	@cd $(S3) && $(call gate,s3,./...)
@@ -135,13 +140,12 @@ lint: $(TOOLS)/staticcheck $(TOOLS)/gofumpt ## run gofumpt, vet and staticcheck 
 updates: ## list newer releases of the dependencies, and run govulncheck; run it before a release (needs the network)
 	@GO='$(GO)' tools/updates.sh $(MODULES)
 
-explore: ## run make check ROUNDS (10) times, each with a new seed, in a new order and on the disk, until one fails (hours)
-	@for round in $$(seq $(or $(ROUNDS),10)); do \
-	  seed=$$(( $$(od -An -N3 -tu4 /dev/urandom) + 2 )); flags="$(TESTFLAGS) -shuffle=$$seed"; \
-	  $(SUBMAKE) check EGGS_SEED=$$seed TESTEXEC= TESTFLAGS="$$flags" || \
-	    { echo "To repeat: make check EGGS_SEED=$$seed TESTEXEC= TESTFLAGS='$$flags'"; exit 1; }; \
-	done
+explore: build ## run the random tests with new seeds for TIME (1h); TEST=regexp chooses some, SEED=n repeats one until it fails (all of them as root)
+	@$(GO) build -o $(BIN)/ ./internal/testing/explore
+	@$(GIVE_BACK) EGGS_TEST_BIN=$(abspath $(BIN)) $(BIN)/explore $(TESTEXEC) -time '$(or $(TIME),1h)' -test '$(value TEST)' \
+	  $(if $(SEED),-seed '$(SEED)') $(if $(JOBS),-jobs '$(JOBS)')
 
+race: export CGO_ENABLED = 1
 race: needs ## run the tests, or those of PKG, under the race detector (minutes)
 	$(GO) test -race -p 2 $(TESTFLAGS) $(or $(PKG),./...)
 	$(if $(PKG),,$(GO) test -C $(S3) -race $(TESTFLAGS) ./...)

@@ -88,7 +88,7 @@ func TestMirrorCommands(t *testing.T) {
 
 	a.put("lost", "only at A")
 	b.run(exitOK, "mirror promote /v", "its data is as of", "is still writable")
-	if seed.Sample(true, false) { // each further round costs two epochs of all shards
+	if seed.Sample(t, true, false) { // each further round costs two epochs of all shards
 		return
 	}
 	b.put("f", "two")

@@ -20,6 +20,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/authz"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -59,6 +60,7 @@ func keyFor(t *testing.T, n *Node, role auth.Role, name string) (*auth.Key, stri
 
 // TestRoles asks a real node for all that a reader and a client may not, and then works with their keys as people do.
 func TestRoles(t *testing.T) {
+	needs.Time(t)
 	n := startNode(t, Config{BlockServices: 3, BlockTLS: "on"})
 	// A new shard's leader writes its first entry in the background, possibly after the node is ready.
 	wait.Until(t, "shard 0 has its first entry", func() bool { return n.replicas.Group(0).Hash() != 0 })

@@ -375,7 +375,7 @@ func TestForeignIDs(t *testing.T) {
 				}
 				for _, name := range foreignFixtures(t, field.field) {
 					for k, f := range x.foreign {
-						if k > 0 && seed.Sample(true, false) && name != "dir" && name != "file" && name != "open" {
+						if k > 0 && seed.Sample(t, true, false) && name != "dir" && name != "file" && name != "open" {
 							continue
 						}
 						id := f.set("session", f.c.sessions[m]).id(name)

@@ -39,7 +39,7 @@ type snapshotNode struct {
 func TestSnapshotsOnNode(t *testing.T) {
 	needs.Time(t)
 	data := t.TempDir()
-	if needs.Privileged() {
+	if needs.Privileged(t) {
 		require.NoError(t, syscall.Mount("tmpfs", data, "tmpfs", 0, "size=256m"))
 		t.Cleanup(func() { _ = syscall.Unmount(data, syscall.MNT_DETACH) })
 	}
@@ -48,7 +48,7 @@ func TestSnapshotsOnNode(t *testing.T) {
 		x.n = x.start("127.0.0.1", Config{Data: data, BlockServices: -1})
 		x.checkIdle()
 		x.checkKeys()
-		if needs.Privileged() {
+		if needs.Privileged(t) {
 			x.checkFullDataFolder()
 		}
 		x.checkSchedule()

@@ -305,7 +305,7 @@ func testOldControllerReturns(t *testing.T, f *fixture) {
 func TestManyRecords(t *testing.T) { inBubble(t, testManyRecords) }
 
 func testManyRecords(t *testing.T, f *fixture) {
-	n := seed.Sample(50, wire.MaxVolumes)
+	n := seed.Sample(t, 50, wire.MaxVolumes)
 	for i := range n {
 		r := record{Format: recordFormat, State: ready, request: request{Name: fmt.Sprint("v", i), Capacity: 1}}
 		if i == n/2 {

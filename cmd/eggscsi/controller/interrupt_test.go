@@ -76,7 +76,7 @@ func testInterruptedCreate(t *testing.T, f *fixture, source string) {
 		interrupted = f.interrupt(n, remove) || interrupted
 		require.NoError(t, remove(ctx))
 		f.checkOnly(1, "a")
-		if source != "" && n%int64(seed.Sample(6, 1)) != 0 { // each snapshot takes a commit in all shards
+		if source != "" && n%int64(seed.Sample(t, 6, 1)) != 0 { // each snapshot takes a commit in all shards
 			return interrupted
 		}
 

@@ -241,7 +241,7 @@ func (s *system) minio(t *testing.T, g *gate) *minio.Core {
 func randomBytes(t *testing.T, stream uint64) *rand.ChaCha8 {
 	t.Helper()
 	var key [32]byte
-	binary.LittleEndian.PutUint64(key[:], seed.Rand(t, stream).Uint64())
+	binary.LittleEndian.PutUint64(key[:], seed.Content(t, stream).Uint64())
 	return rand.NewChaCha8(key)
 }
 

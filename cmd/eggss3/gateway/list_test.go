@@ -122,7 +122,7 @@ func TestListsAsModel(t *testing.T) {
 			put(t, g.c, a.ID, "upload", "")
 		}
 		slices.Sort(m.keys)
-		for range seed.Sample(60, 300) {
+		for range seed.Sample(t, 60, 300) {
 			q := query{
 				prefix: m.some(r), after: m.some(r), most: 1 + r.IntN(9),
 				delimiter: []string{"", "/", "/", "-", "a", "b/", "/a", "\xff", "none"}[r.IntN(9)],

@@ -125,12 +125,12 @@ func TestListedVersionsUnderSnapshot(t *testing.T) {
 // TestVersionsModelUnderSnapshots: among random requests only the deletion of a retained version fails, and it changes
 // nothing, also where it would take several steps.
 func TestVersionsModelUnderSnapshots(t *testing.T) {
-	for run := range seed.Runs(t, seed.Sample(1, 4)) {
+	for run := range seed.Runs(t, seed.Sample(t, 1, 4)) {
 		m := &versionsModel{
 			store: versioned(t), rand: seed.Rand(t, run), keys: map[string][]shown{}, retained: map[shown]bool{},
 		}
 		var steps []string
-		for n := range seed.Sample(50, 120) {
+		for n := range seed.Sample(t, 50, 120) {
 			if n%15 == 7 {
 				m.w.snapshot(t, fmt.Sprint("s", n))
 				for _, versions := range m.keys {

@@ -115,7 +115,7 @@ func (s *store) tree() string {
 
 func contentsOf(t testing.TB, size int) string {
 	b := make([]byte, size)
-	rand.New(rand.NewSource(seed.Rand(t, uint64(size)).Int64())).Read(b)
+	rand.New(rand.NewSource(seed.Content(t, uint64(size)).Int64())).Read(b)
 	return string(b)
 }
 

@@ -639,7 +639,7 @@ func TestModel(t *testing.T) {
 	r := newRig(t, Options{SegmentBytes: 64 * pageSize, MemEntries: 8})
 	const workers = 4
 	var there [workers]map[int]bool
-	for round := range seed.Sample(4, 40) {
+	for round := range seed.Sample(t, 4, 40) {
 		r.options.Cache.mu.Lock()
 		r.options.Cache.limit = 2
 		r.options.Cache.mu.Unlock()

@@ -1,7 +1,6 @@
 package streams
 
 import (
-	"math/rand/v2"
 	"testing"
 
 	"eggsfs/eggs"
@@ -66,7 +65,7 @@ func TestBound(t *testing.T) {
 			f.uploads[0]()
 		}
 	}
-	rng := rand.New(rand.NewPCG(uint64(seed.Get(t)), 0))
+	rng := seed.Rand(t, 0)
 	for n := 1; n <= 200; n++ {
 		b, files := NewBudget(0), make([]file, n)
 		for step := range 1000 {

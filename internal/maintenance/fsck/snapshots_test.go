@@ -25,7 +25,7 @@ func TestSnapshots(t *testing.T) {
 	w.must(w.c.Rmdir(w.ctx, data, "sub"))
 	w.must(w.c.Rmdir(w.ctx, eggs.Root, "data"))
 	w.collect()
-	if seed.Sample(false, true) {
+	if seed.Sample(t, false, true) {
 		w.restored(w.backup())
 	}
 	if e, err := w.c.InSnapshot(s).Lookup(w.ctx, sub, "f"); err != nil || e.Target != file {

@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -27,6 +28,7 @@ func (x *changes) backUp(node uint64, finished bool) {
 
 // A restore gave EIO for files that were being changed: their versions had been thinned out after ten minutes.
 func TestThinningSparesBackups(t *testing.T) {
+	needs.Time(t)
 	for _, retained := range []int{1, 1100} { // the second name is thinned page by page
 		inBubble(t, memcluster.Policy(100*time.Hour, 0), func(t *testing.T, w *memcluster.World, c *client.Client) {
 			x, g := &changes{t: t, c: c, dir: eggs.Root, name: "db"}, newCollector(c)

@@ -43,7 +43,7 @@ func exists(t *testing.T, c client.API, id eggs.InodeID) bool {
 // TestVisitsOfRetainedEdges: a directory is scanned once while a snapshot retains its edges, and again soon after that
 // has ended in any way. It was once scanned some thirty times in the snapshot's first hour.
 func TestVisitsOfRetainedEdges(t *testing.T) {
-	for _, end := range seed.Sample([]string{"expiry"}, []string{"removal", "expiry", "pruning"}) {
+	for _, end := range seed.Sample(t, []string{"expiry"}, []string{"removal", "expiry", "pruning"}) {
 		t.Run(end, func(t *testing.T) {
 			inBubble(t, memcluster.Policy(0, 0), func(t *testing.T, _ *memcluster.World, c *client.Client) {
 				file := memcluster.Put(t, c, eggs.Root, "f", 10)

@@ -139,12 +139,12 @@ func killRound(a, b *site, n int) bool {
 func eachKill(t *testing.T, stream uint64, recover func(a, b *site, finished []string) *Mirror) {
 	onSites(t, func(a, b *site) {
 		m := b.start(b.config(a))
-		for n, killed := seed.Sample(20, 1), true; killed; n++ {
+		for n, killed := seed.Sample(t, 20, 1), true; killed; n++ {
 			rng, top := seed.Rand(a, stream), a.mkdir("top")
 			a.mutate(rng, top, 20)
 			b.round(m)
-			a.mutate(rng, top, seed.Sample(15, 35))
-			killed = killRound(a, b, n) && seed.Sample(false, true)
+			a.mutate(rng, top, seed.Sample(t, 15, 35))
+			killed = killRound(a, b, n) && seed.Sample(t, false, true)
 			m = recover(a, b, b.checkBase(a.c))
 			require.NoError(a, a.c.RemoveAll(a.Context(), top))
 			require.NoError(a, a.c.Rmdir(a.Context(), a.root, "top"))

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -173,6 +174,7 @@ func TestFailingRoundGivesWay(t *testing.T) {
 
 // TestCopyOfReplica: a third site got half of a round, and its own time.
 func TestCopyOfReplica(t *testing.T) {
+	needs.Time(t)
 	onSites(t, func(a, b *site) {
 		third := newSite(b.T, 0xc)
 		third.follow("/")

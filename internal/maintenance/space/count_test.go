@@ -13,6 +13,7 @@ import (
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/spill"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/testtree"
 )
@@ -102,6 +103,7 @@ func randomChange(t *testing.T, c *client.Client, rng *rand.Rand, tops []eggs.In
 // TestDeletedIsWhatPurgeRemoves compares each count with the purge that follows it, in random trees with hard links,
 // copies, removed directories, a volume and snapshots.
 func TestDeletedIsWhatPurgeRemoves(t *testing.T) {
+	needs.Time(t)
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			_, c := newCluster(t)

@@ -73,9 +73,9 @@ func TestRefusedUploadsAreRetried(t *testing.T) {
 }
 
 func TestKilledRunRestoresToOneSnapshot(t *testing.T) {
-	for _, resync := range seed.Sample([]bool{false}, []bool{false, true}) {
+	for _, resync := range seed.Sample(t, []bool{false}, []bool{false, true}) {
 		onSite(t, func(s *site) {
-			for changes := 0; ; changes += seed.Sample(3, 1) {
+			for changes := 0; ; changes += seed.Sample(t, 3, 1) {
 				s.newJob()
 				s.put("old", "changed", `odd\`, "removed", "to-dir", "to-file/f")
 				s.copy()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/internal/maintenance/storecopy/manifest"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
@@ -89,8 +90,9 @@ func TestFailedFilesAgeTheCopy(t *testing.T) {
 
 // A file that was changed, renamed and lost between two runs lost its earlier object too.
 func TestLastCopiesAreHeld(t *testing.T) {
+	needs.Time(t)
 	onSite(t, func(s *site) {
-		for changes, killed := 0, true; killed; changes += seed.Sample(3, 1) {
+		for changes, killed := 0, true; killed; changes += seed.Sample(t, 3, 1) {
 			s.newJob()
 			s.put("old ", "f", "log", `odd\`, "stays")
 			s.copy()

@@ -278,7 +278,7 @@ func TestRestoreContinuesWithRepairedObjects(t *testing.T) {
 		s.copy()
 		dir, _ := s.newDir()
 		targets := []target.Target{&target.Cluster{Client: s.c, Dir: dir}}
-		if needs.Privileged() {
+		if needs.Privileged(t) {
 			local := &target.Local{Path: s.TempDir()}
 			defer local.Close()
 			targets = append(targets, local)

@@ -2,7 +2,6 @@ package lease
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -17,11 +16,6 @@ import (
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/patch"
 	"eggsfs/internal/testing/seed"
-)
-
-var (
-	seeds = flag.Int("seeds", 50, "how many random runs TestModel does")
-	only  = flag.Uint64("seed", 0, "the one run that it does")
 )
 
 // The model has one shard with two directories and a few names, whose values are versions: the ids of files. A file's
@@ -486,14 +480,11 @@ func (m *model) run() {
 // TestModel runs random histories. Reads from the cache must be as consistent as reads from the leader.
 func TestModel(t *testing.T) {
 	needs.Time(t)
-	n := *seeds
+	n := 50
 	if os.Getenv(patch.Variable) != "" { // a guard is removed, and the first failure ends the test
 		n *= 3
 	}
 	runs := slices.Collect(seed.Runs(t, n))
-	if *only != 0 {
-		runs = []uint64{*only}
-	}
 	reads, hits := 0, 0
 	for _, seed := range runs {
 		if t.Failed() {
@@ -511,7 +502,7 @@ func TestModel(t *testing.T) {
 			}
 		})
 	}
-	if hits < reads/5 {
+	if len(runs) >= n && hits < reads/5 {
 		t.Errorf("%d of %d reads were cache hits", hits, reads)
 	}
 	t.Logf("%d reads, %d cache hits", reads, hits)

@@ -57,7 +57,7 @@ func TestSeries(t *testing.T) {
 		"nor do the ranges (420 MiB)":          {1100, 400_000, 240, 20, 120, 200},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m, versions := newModel(x.series*x.stride), int64(seed.Sample(x.versions/10, x.versions))
+			m, versions := newModel(x.series*x.stride), int64(seed.Sample(t, x.versions/10, x.versions))
 			m.advance(x.stride, 0, x.step) // divides the spans of the first version
 			var total, stored int64
 			for i := int64(1); i < versions; i++ {

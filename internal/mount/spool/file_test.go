@@ -2,7 +2,6 @@ package spool
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -14,8 +13,6 @@ import (
 	"eggsfs/internal/testing/seed"
 )
 
-var runs = flag.Int("runs", 12, "seeds of TestFileMatchesModel")
-
 func testLimits(t *testing.T, file int64) *Limits {
 	return &Limits{FileMemory: file, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30}
 }
@@ -25,7 +22,7 @@ func testLimits(t *testing.T, file int64) *Limits {
 func TestFileMatchesModel(t *testing.T) {
 	needs.Time(t)
 	m := fstest.NewMemory()
-	for seed := range seed.Runs(t, *runs) {
+	for seed := range seed.Runs(t, 12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			lim := testLimits(t, 16<<10)

@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -54,9 +55,10 @@ func (m *testFS) leavesNothing() {
 // After three hours without a network, close(2) gave ENOENT: the collector had ended the checkpoint. Here the network
 // goes after each request of a job in turn, before its answer.
 func TestJobOutlastsAbsence(t *testing.T) {
+	needs.Time(t)
 	const step = 200_000 // three spans and a short one
 	for _, header := range []bool{false, true} {
-		for request, interrupted := int64(1), true; interrupted; request += int64(seed.Sample(4, 1)) {
+		for request, interrupted := int64(1), true; interrupted; request += int64(seed.Sample(t, 4, 1)) {
 			runWaiting(t, false, func(m *testFS) {
 				h := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
 				m.writeNumbered(h, 0, step, 1)
@@ -96,6 +98,7 @@ func TestJobOutlastsAbsence(t *testing.T) {
 
 // A checkpoint waits for as long as its unfinished version is retained, and replaces no newer file.
 func TestCheckpointWaitsWhileRetained(t *testing.T) {
+	needs.Time(t)
 	const size = 4 * spool.MinMemory
 	for _, changeable := range []bool{false, true} {
 		for _, event := range []string{"nothing", "expiry", "another writer"} {

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/node/config"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -250,6 +251,7 @@ func TestRootOnAnotherUsersDataDir(t *testing.T) {
 	const uid = 54321
 	cfg := config.Config{Data: t.TempDir(), BlockServices: -1}
 	if os.Geteuid() != 0 { // other users are never refused, and can't give files away
+		needs.Repeat(t, "as root")
 		usedDataDir(t, cfg)
 		require.NoError(t, checkOwner(cfg.Data))
 		return

@@ -106,7 +106,7 @@ func TestSnapshotOverSlowLink(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startTestCluster(t, 2, 1, nil)
 		value := make([]byte, 3<<19)
-		random := seed.Rand(t, 0)
+		random := seed.Content(t, 0)
 		for i := range value {
 			value[i] = byte(random.Uint32())
 		}

@@ -18,6 +18,7 @@ import (
 // budget checks what operations cost on the fake clock, where a commit takes 1 ms and a round trip about 0.6 ms.
 type budget struct {
 	*scenario
+	cluster      *memoryCluster
 	table        *costTable
 	elected      bool
 	requestsOnly bool // times and keys differ from run to run
@@ -32,7 +33,7 @@ func (b budget) counts() costs {
 		entries += n
 	}
 	queries := b.cluster.Count(wire.MethodShardQuery)
-	return costs{0, float64(entries), float64(b.cluster.Recalls()), float64(queries), float64(b.keys.Read.Load())}
+	return costs{0, float64(entries), float64(b.cluster.Recalls()), float64(queries), float64(b.cluster.keys.Read.Load())}
 }
 
 func (b budget) mount(n int, writeBehind bool) {
@@ -119,9 +120,10 @@ func checkBudget(t *testing.T, name string, f func(budget)) error {
 
 func runBudget(t *testing.T, table *costTable, f func(budget)) {
 	bubble.Run(t, func(t *testing.T) {
-		s := newScenario(t, 1, withLeases, io.Discard)
-		s.cluster.SlowCommits(time.Millisecond)
-		f(budget{scenario: s, table: table})
+		s := newScenario(t, 1, withLeases.inMemory, io.Discard)
+		c := s.cluster.(*memoryCluster)
+		c.SlowCommits(time.Millisecond)
+		f(budget{scenario: s, cluster: c, table: table})
 		require.NoError(t, s.end())
 	})
 }
@@ -181,7 +183,7 @@ func (b budget) afterElection() {
 	b.elected = true
 	dirs := b.dirPerShard(16)
 	first := func(name string) {
-		b.elect()
+		b.cluster.elect()
 		begun := time.Now()
 		b.makeFile(b.newName("/once", "f"), "x")
 		b.table.check(name, 0.02, costs{float64(time.Since(begun).Milliseconds())})
@@ -195,7 +197,7 @@ func (b budget) afterElection() {
 	b.machines[0].fs.Close()
 	b.observed(b.machines[0].client.Close())
 	b.machines = b.machines[1:]
-	b.elect()
+	b.cluster.elect()
 	time.Sleep(time.Minute)
 	b.run("stat per shard, write-behind mount has left", 1, len(dirs), func(p *process, _, i int) {
 		doStat(p, dirs[i]+"/f")

@@ -4,7 +4,7 @@
 // package memcluster under the fake clock of testing/synctest. A seed chooses their operations and faults. A failure
 // prints the operations and the seed:
 //
-//	make sim SUITE=mounts RUNS=1000 SHARING_RUNS=200  # many seeds
+//	make sim SUITE=mounts RUNS=100                    # many seeds
 //	make sim SUITE=mounts SEED=7                      # one seed
 //	make sim SUITE=mounts-mutants                     # checks that the tests find the bugs of package mutants
 //
@@ -32,7 +32,7 @@
 // mount, and a close after which a changeable file may or may not be published. At the end, every content that was
 // published or left unfinished must be a version of some name.
 //
-// Before and after a refactoring, run it with -runs 200 -record DIR and GOMAXPROCS=1, and compare the two directories.
+// Before and after a refactoring, run it with EGGS_RUNS=200, -record DIR and GOMAXPROCS=1, and compare the two directories.
 // Results and versions repeat. About one count of requests in a hundred varies, mostly during outages.
 //
 // The generator avoids some cases in which the guides promise nothing; a comment explains each.
@@ -47,8 +47,11 @@
 //	syscalls_test.go  system calls as requests: the walk of a path, its one retry after ESTALE, a late RELEASE
 //	scenario_test.go  rounds and processes
 //	faults_test.go    stalls, long partitions, killed mounts, failovers and a frozen cluster
+//	cluster_test.go   package memcluster as the cluster
+//	nodes_test.go     three whole nodes instead, whose deposed leaders stay in reach: TestSharingOnNodes
 //	observer_test.go  the checks of the cluster's state
 //
+// In three seeds of four, every second mount streams all files, as it would large ones.
 // A fault starts before, during or after a request. Each workload has its properties:
 //
 //	exclusive  a name has one winner, by any exclusive operation, and the others can open it; a refused close keeps

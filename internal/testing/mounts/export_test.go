@@ -45,7 +45,7 @@ type nfsFile struct {
 // TestExport: a handle shows its file's newest content for as long as that has a name, and a COMMIT that succeeds with
 // the verifier of its writes has published them.
 func TestExport(t *testing.T) {
-	for s := range seed.Runs(t, *runs) {
+	for s := range seed.Runs(t, 8) {
 		bubble.Run(t, func(t *testing.T) {
 			var history strings.Builder
 			w := &exportWorld{world: newWorld(t, s, protocols[s/2%2], &history), dirs: map[string]eggs.InodeID{}}
@@ -60,7 +60,7 @@ func TestExport(t *testing.T) {
 				}
 			}()
 			w.begin()
-			for range seed.Sample(steps/4, steps) {
+			for range seed.Sample(t, steps/4, steps) {
 				w.step()
 			}
 		})

@@ -2,8 +2,6 @@ package mounts
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -30,13 +28,14 @@ type fault struct {
 }
 
 var (
-	noFault = &fault{"nothing", false, func(*scenario, *machine) {}}
-	stall   = &fault{"a stall", false, (*scenario).stall}
-	cutOff  = &fault{"a long partition", true, (*scenario).cutOff}
-	faults  = []*fault{
+	noFault   = &fault{"nothing", false, func(*scenario, *machine) {}}
+	stall     = &fault{"a stall", false, (*scenario).stall}
+	cutOff    = &fault{"a long partition", true, (*scenario).cutOff}
+	failovers = &fault{"failovers", false, func(s *scenario, _ *machine) { s.cluster.failOver() }}
+	faults    = []*fault{
 		noFault, noFault, stall, stall, cutOff, cutOff, cutOff,
 		{"SIGKILL", true, (*scenario).kill},
-		{"failovers", false, (*scenario).failOver},
+		failovers,
 		{"a frozen cluster", false, (*scenario).freeze},
 	}
 )
@@ -44,7 +43,7 @@ var (
 // chooseFault chooses the round's fault, and returns the mount that it will hit.
 func (s *scenario) chooseFault() *machine {
 	victim := oneOf(s.rng, s.machines...)
-	s.fault = oneOf(s.rng, faults...)
+	s.fault = oneOf(s.rng, s.faults...)
 	victim.doomed = s.fault.dooms
 	return victim
 }
@@ -81,8 +80,17 @@ func (s *scenario) startFault(victim *machine) {
 // disconnect cuts a mount off. Its requests either arrive when that ends, or at once and only their answers are late.
 func (s *scenario) disconnect(m *machine, requestsToo bool) {
 	m.cutSince = time.Now()
-	s.net.Set(m.host, clusterHost, memnet.Path{Cut: requestsToo})
-	s.net.Set(clusterHost, m.host, memnet.Path{Cut: true})
+	s.cut(m.host, requestsToo, true)
+}
+
+// cut sets the paths from a host to the other nodes, and back.
+func (s *scenario) cut(host string, out, in bool) {
+	for _, node := range s.cluster.hosts() {
+		if node != host {
+			s.net.Set(host, node, memnet.Path{Cut: out})
+			s.net.Set(node, host, memnet.Path{Cut: in})
+		}
+	}
 }
 
 // reconnect ends a partition, in some cases by a reset of the connections, which loses what is under way.
@@ -92,8 +100,7 @@ func (s *scenario) reconnect(m *machine) {
 		s.net.Down(m.host)
 	}
 	s.logf("%s: the partition ends", m.host)
-	s.net.Set(m.host, clusterHost, memnet.Path{})
-	s.net.Set(clusterHost, m.host, memnet.Path{})
+	s.cut(m.host, false, false)
 	m.cutSince = time.Time{}
 	s.sleep(recoveryTime)
 }
@@ -102,7 +109,7 @@ func (s *scenario) reconnect(m *machine) {
 func (s *scenario) sleepOrElect(d time.Duration) {
 	first := time.Duration(s.rng.Int64N(int64(d)))
 	if s.sleep(first); s.chance(3) {
-		s.elect()
+		s.cluster.elect()
 	}
 	s.sleep(d - first)
 }
@@ -132,28 +139,6 @@ func (s *scenario) kill(m *machine) {
 	s.stopping.Go(func() { _ = m.client.Close() })
 }
 
-// elect gives each group that is in use a new leader, which counts every client's silence from zero.
-func (s *scenario) elect() {
-	s.logf("new leaders")
-	for _, g := range slices.Sorted(maps.Keys(s.cluster.Groups())) {
-		s.cluster.Elect(g, s.rng.IntN(len(s.cluster.Nodes)))
-	}
-	s.cluster.Publish()
-	s.excuseWaits("")
-}
-
-// failOver changes the leaders a few times. The old ones lose some answers.
-func (s *scenario) failOver(*machine) {
-	for range 1 + s.rng.IntN(3) {
-		s.cluster.Lose(wire.MethodShard, 1+s.rng.IntN(3))
-		s.cluster.Lose(wire.MethodCdc, 1)
-		s.sleep(time.Duration(s.rng.Int64N(int64(3 * time.Millisecond))))
-		s.elect()
-		s.sleep(time.Duration(s.rng.Int64N(int64(time.Second))))
-	}
-	s.cluster.Calm()
-}
-
 // freeze stops the cluster for longer than a client may be silent. That must cost no client anything.
 func (s *scenario) freeze(*machine) {
 	thaw := s.cluster.Freeze()
@@ -167,8 +152,7 @@ func (s *scenario) freeze(*machine) {
 	s.frozen = false
 	for _, i := range s.rng.Perm(len(s.machines)) { // the first one finds the others silent
 		m := s.machines[i]
-		s.net.Set(m.host, clusterHost, memnet.Path{})
-		s.net.Set(clusterHost, m.host, memnet.Path{})
+		s.cut(m.host, false, false)
 		m.cutSince = time.Time{}
 		s.sleep(time.Second)
 	}
@@ -177,8 +161,8 @@ func (s *scenario) freeze(*machine) {
 
 // dropEndedLinks corrects the counts of files whose links were removed by a client that has failed since, as the
 // collector does.
-func dropEndedLinks(ctx context.Context, cluster *memcluster.World, c *client.Client) error {
-	for _, id := range shardsOf(cluster) {
+func dropEndedLinks(ctx context.Context, shards []eggs.ShardID, c *client.Client) error {
+	for _, id := range shards {
 		ans, err := c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(id), Query: &wire.ShardQuery_ListTransient{ListTransient: &wire.ListTransient{Due: true}},
 		})

@@ -127,7 +127,7 @@ func (l *linkSet) count(p *process) {
 // name is known to be left.
 func (l *linkSet) verify() (file *client.Attr, data string) {
 	if l.fault.dooms {
-		l.observed(dropEndedLinks(l.t.Context(), l.cluster, l.observer))
+		l.observed(dropEndedLinks(l.t.Context(), l.cluster.shards(), l.observer))
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.unrelated)) {
 		data := l.content(l.find(name).Target)

@@ -49,6 +49,7 @@ type draft struct {
 	replaces   bool        // its name belongs to a published file
 	exclusive  bool        // O_EXCL or RENAME_NOREPLACE gave it its name
 	reserves   bool        // and that name is still reserved
+	failed     bool        // its publish has failed, and the content is an unfinished version
 	orphaned   bool        // a publish has found its last link removed
 	changedBy  []*openFile // who made the unpublished changes
 	opens      int         // open file descriptions
@@ -66,7 +67,6 @@ type draft struct {
 	finished     bool // it is published and has content, so it can't be written
 	torn         bool // a writer was killed, and nobody has written since
 	acknowledged bool // close(2) has told a writer that its content is safe
-	failed       bool // close(2) has failed, and the content is an unfinished version
 	blank        bool // it is new, was opened without O_TRUNC and has not changed, so it replaces nothing
 	idle         bool // it was opened with O_TRUNC to replace a file, and has not changed, so it replaces no other
 	yielded      bool // a blank or idle file's close has found the name taken
@@ -338,10 +338,8 @@ func (m *model) publish(d *draft) error {
 		return nil
 	}
 	if d.exclusive && (f != nil || m.isReserved(d.path, d.mount)) {
-		if d.reserves = false; !d.changeable {
-			m.keep(d)
-			d.fail()
-		}
+		m.keep(d)
+		d.fail()
 		return eggs.Exist
 	}
 	if m.observe(d.mount, d.path); d.changeable && f != nil && !d.displaces {
@@ -354,7 +352,9 @@ func (m *model) publish(d *draft) error {
 		m.set(d.mount, d.path, f)
 	}
 	for _, other := range m.draftsAt(d.mount, d.path) {
-		if m.leases && other != d && other.dirty && !other.changeable && other.origin() == d.origin() {
+		// After a rename, all other files of the name were opened later. On a local disk they are the renamed file.
+		sameFile := d.displaces || other.origin() == d.origin()
+		if m.leases && other != d && other.dirty && !other.changeable && sameFile {
 			other.siblings = append(other.siblings, f)
 		}
 		if other.replaces = true; !other.dirty && !other.changeable {
@@ -367,7 +367,7 @@ func (m *model) publish(d *draft) error {
 	return nil
 }
 
-// fail drops a write-once file whose close has failed.
+// fail drops a file whose publish has failed for good.
 func (d *draft) fail() { d.path, d.dirty, d.reserves, d.failed = "", false, false, true }
 
 // orphanError is the result of publishing a file that another mount has removed.

@@ -61,7 +61,7 @@ func TestMutantsOfSharing(t *testing.T) {
 						found = fmt.Errorf("%s: %w", cheapNames, err)
 					}
 				} else {
-					_, found = runScenario(t, s, p, workloads[b.Workload])
+					_, found = runScenario(t, s, p.inMemory, workloads[b.Workload])
 				}
 				if found != nil && strings.HasPrefix(found.Error(), b.Property) {
 					fmt.Printf("| %s | %.100v | %d |\n", b.Name, found, n)

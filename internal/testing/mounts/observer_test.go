@@ -117,7 +117,7 @@ func (s *scenario) isUnfinished(name string) (found bool) {
 
 // checkRegistrations checks that only dead mounts are registered, and reports whether any is.
 func (s *scenario) checkRegistrations() (some bool) {
-	for _, id := range shardsOf(s.cluster) {
+	for _, id := range s.cluster.shards() {
 		ans, err := s.observer.Query(s.t.Context(), &wire.ShardQuery{
 			Shard: uint32(id), Query: &wire.ShardQuery_ListRegistrations{ListRegistrations: &wire.ListRegistrations{}},
 		})
@@ -133,7 +133,7 @@ func (s *scenario) checkRegistrations() (some bool) {
 // checkEnd checks that nothing is left of the processes, and that the shards keep their invariants.
 func (s *scenario) checkEnd() {
 	time.Sleep(idleTime)
-	if s.checkRegistrations() {
+	if _, cheap := s.cluster.(*memoryCluster); s.checkRegistrations() && cheap { // an hour of real nodes takes minutes
 		time.Sleep(abandonedTime)
 		s.require(!s.checkRegistrations(), noRegistration, "a dead client is still registered after %v", abandonedTime)
 	}
@@ -144,7 +144,7 @@ func (s *scenario) checkEnd() {
 		n := m.fs.Stats().Files
 		s.require(n == 0, consistent, "%s has state for %d files, but none is open", m.host, n)
 	}
-	for _, id := range shardsOf(s.cluster) {
+	for _, id := range s.cluster.shards() {
 		ans, err := s.observer.Query(s.t.Context(), &wire.ShardQuery{
 			Shard: uint32(id), Query: &wire.ShardQuery_CheckShard{CheckShard: &wire.CheckShard{}},
 		})

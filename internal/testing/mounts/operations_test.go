@@ -80,6 +80,7 @@ func (w *world) generate() {
 			} else {
 				pick(w, operations)(w, m)
 			}
+			w.closeRefused()
 			w.recordRequests()
 			i++
 		}
@@ -94,6 +95,18 @@ func (w *world) generate() {
 	w.checkSnapshots(w.mounts[0])
 	w.checkKept()
 	w.recordVersions()
+}
+
+// closeRefused closes the changeable files that have lost an exclusive name. The guides promise the error, that the
+// winner stays and that the content is kept. They do not say whether the file can still be used.
+func (w *world) closeRefused() {
+	for _, m := range w.mounts {
+		for _, d := range slices.Clone(m.descriptors) {
+			if d.open.failed && d.open.changeable {
+				w.close(m, d)
+			}
+		}
+	}
 }
 
 // someDir returns an existing directory. Most are in the tree that the mounts are working in.
@@ -212,7 +225,7 @@ func (w *world) openAs(m *mount, t target, mode openMode) *descriptor {
 }
 
 func (w *world) writeSome(m *mount, d *descriptor) {
-	if d == nil || !mayWrite(d.flags) || d.parent != 0 {
+	if d == nil || !mayWrite(d.flags) || d.parent != 0 || d.open.failed {
 		return
 	}
 	data, off := fmt.Sprintf("<%d>", w.next()), w.rng.IntN(len(d.open.data)+2)

@@ -2,7 +2,6 @@ package mounts
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -21,10 +20,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/bubble"
-	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
@@ -40,8 +37,6 @@ const (
 	// overdue, and one more attempt of the coordinator.
 	maxWait = 45 * time.Second
 )
-
-var sharingRuns = flag.Int("sharing-runs", 1, "how many seeds to run of each concurrent workload")
 
 // workload is a set of programs that share files, and what they may rely on.
 type workload interface {
@@ -107,8 +102,8 @@ func TestSharing(t *testing.T) {
 	for _, p := range protocols {
 		for _, name := range append(p.workloadNames(), "mixed") {
 			t.Run(fmt.Sprint(p, "/", name), func(t *testing.T) {
-				for s := range seed.Runs(t, *sharingRuns) {
-					if history, err := runScenario(t, s, p, all[name]); err != nil {
+				for s := range seed.Runs(t, 1) {
+					if history, err := runScenario(t, s, p.inMemory, all[name]); err != nil {
 						t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
 					}
 				}
@@ -119,12 +114,14 @@ func TestSharing(t *testing.T) {
 
 // scenario is one run of a workload: rounds of a few concurrent processes, most with a fault.
 type scenario struct {
-	keys memcluster.KeyCount
-
 	protocol protocol
 	t        *testing.T
 	net      *memnet.Network
-	cluster  *memcluster.World
+	cluster  cluster
+	rounds   int
+	faults   []*fault
+	maxWait  time.Duration
+	streams  bool           // every second mount keeps no file in memory
 	observer *client.Client // has no cache, and no faults
 	history  *log.Logger
 	begun    time.Time
@@ -146,34 +143,35 @@ type scenario struct {
 
 // runScenario returns the first violation, and the calls that led to it.
 func runScenario(
-	t *testing.T, seed uint64, p protocol, newWorkload func(*scenario) workload,
+	t *testing.T, seed uint64, start startCluster, newWorkload func(*scenario) workload,
 ) (history string, err error) {
 	var text strings.Builder
 	bubble.Run(t, func(t *testing.T) {
-		s := newScenario(t, seed, p, &text)
+		s := newScenario(t, seed, start, &text)
+		s.streams = seed%4 != 0
 		defer func() { err = s.end() }()
 		useBlocks(t, s.observer, seed)
 		for range 2 + s.rng.IntN(2) {
 			s.machines = append(s.machines, s.boot(s.rng.IntN(2) == 0))
 		}
 		w := newWorkload(s)
-		for i := 0; i < rounds && s.passing(); i++ {
+		for i := 0; i < s.rounds && s.passing(); i++ {
 			s.round(w)
 		}
 		if s.passing() {
 			s.checkEnd()
 		}
-	})
+	}, "raft.(*deferError).Error") // it never answers a proposal that it gets during its shutdown
 	return text.String(), err
 }
 
-func newScenario(t *testing.T, seed uint64, p protocol, history io.Writer) *scenario {
+func newScenario(t *testing.T, seed uint64, start startCluster, history io.Writer) *scenario {
 	s := &scenario{
-		t: t, rng: rand.New(rand.NewPCG(seed, 0)), net: memnet.New(seed), history: log.New(history, "", 0),
-		begun: time.Now(), protocol: p,
+		t: t, rng: rand.New(rand.NewPCG(seed, 0)), history: log.New(history, "", 0),
+		begun: time.Now(), rounds: rounds, faults: faults, maxWait: maxWait,
 	}
-	s.cluster = memcluster.New(t, memcluster.Config{Network: s.net.Host(clusterHost), Protocol: uint32(p), Keys: &s.keys})
-	s.observer = s.cluster.Client()
+	start(s, seed)
+	s.observer = s.cluster.connect(client.Config{})
 	s.makeDir(writeOnceDir)
 	s.makeDir(otherDir)
 	policy := &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}
@@ -194,8 +192,8 @@ func otherDirLike(dir string) string {
 func (s *scenario) end() error {
 	s.mu.Lock()
 	err := s.err
+	s.cluster.end()
 	s.history.SetOutput(io.Discard)
-	s.cluster.Calm()
 	for _, m := range s.machines {
 		s.kill(m)
 	}
@@ -212,16 +210,16 @@ func (s *scenario) boot(writeBehind bool) *machine {
 		dentries: map[dentry]*cachedName{}, inodes: map[eggs.InodeID]*inode{},
 	}
 	logger := slog.New(slog.NewTextHandler(mountLog{s, m.host}, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	m.client = s.cluster.ClientWith(client.Options{
-		Network: s.net.Host(m.host), Lease: true, WriteBehind: writeBehind, Timeout: client.NoTimeout,
-		Logger: logger, Clock: func() time.Duration { return time.Since(s.begun) },
+	m.client = s.cluster.connect(client.Config{
+		Network: s.net.Host(m.host), Lease: true, WriteBehind: writeBehind, Timeout: client.NoTimeout, Logger: logger,
 	})
+	streams := s.streams && n%2 == 0
 	m.fs = vfs.New(vfs.Config{
 		Backend: m.client, Kernel: m, Processes: procDir{&m.proc, &m.mu}, Logger: logger, Root: eggs.Root,
-		Limits:     &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: s.t.TempDir(), SpillMax: 1 << 30},
+		Limits:     spoolLimits(s.t, streams),
 		DirTimeout: time.Second,
 	})
-	s.logf("%s: mount, write-behind %t", m.host, writeBehind)
+	s.logf("%s: mount, write-behind %t, streams %t", m.host, writeBehind, streams)
 	return m
 }
 
@@ -342,10 +340,10 @@ func (s *scenario) supervise() {
 			if p.waited += tick; p.calling == "" || s.frozen || !p.cutSince.IsZero() {
 				p.waited = 0
 			}
-			if p.waited > maxWait && s.err == nil { // the stacks show what it waits for
+			if p.waited > s.maxWait && s.err == nil { // the stacks show what it waits for
 				_ = pprof.Lookup("goroutine").WriteTo(s.history.Writer(), 1)
 			}
-			s.require(p.waited <= maxWait, boundedWait, "%v is still in %s", p, p.calling)
+			s.require(p.waited <= s.maxWait, boundedWait, "%v is still in %s", p, p.calling)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package mounts
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -59,12 +58,10 @@ func (p protocol) String() string {
 	return "fallback"
 }
 
-var runs = flag.Int("runs", 8, "how many seeds to run")
-
 // TestModel compares mounts with the reference model.
 func TestModel(t *testing.T) {
 	needs.Time(t)
-	for s := range seed.Runs(t, *runs) {
+	for s := range seed.Runs(t, 8, 19, 3002) {
 		for _, p := range protocols {
 			t.Run(fmt.Sprint(p, "/", s), func(t *testing.T) {
 				history, err := run(t, s, p)
@@ -194,14 +191,11 @@ func (w *world) startFor(server vfs.Processes) *mount {
 		Network: w.net.Host(m.host), Lease: true, WriteBehind: m.writeBehind, Timeout: timeout, Logger: logger,
 		Clock: func() time.Duration { return time.Since(begun) },
 	})
-	limits := &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: w.t.TempDir(), SpillMax: 1 << 30}
-	if m.streams = n%2 == 0; m.streams {
-		limits.FileMemory, limits.SpillMax = 0, 4096
-	}
+	m.streams = n%2 == 0
 	m.fs = vfs.New(vfs.Config{
 		Backend: m.client, Kernel: m.kernel, Logger: logger, Root: eggs.Root,
 		Processes:    cmp.Or[vfs.Processes](server, m.kernel),
-		Limits:       limits,
+		Limits:       spoolLimits(w.t, m.streams),
 		PollInterval: 1000 * time.Hour, // a poll is an operation, so that the model knows its time
 	})
 	m.finder = snapshots.NewFinder(m.fs.Context(), snapshots.Config{
@@ -210,6 +204,16 @@ func (w *world) startFor(server vfs.Processes) *mount {
 	w.earlier[m] = map[string][]*file{}
 	w.logf(m, "mount, write-behind %t", m.writeBehind)
 	return m
+}
+
+// spoolLimits returns those of a mount. With streams it keeps no file in memory, so small files take the paths of large
+// ones.
+func spoolLimits(t *testing.T, streams bool) *spool.Limits {
+	limits := &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30}
+	if streams {
+		limits.FileMemory, limits.SpillMax = 0, 4096
+	}
+	return limits
 }
 
 // stop ends a mount as SIGKILL does. Closing a client sends its pending changes, so it is disconnected first.
@@ -393,7 +397,7 @@ func (w *world) duringOutage(m *mount, call func() error) (err error) {
 	w.partition(m, false)
 	time.Sleep(settleTime)
 	w.sync(m)
-	w.expect(dropEndedLinks(w.t.Context(), w.cluster, w.observer), nil)
+	w.expect(dropEndedLinks(w.t.Context(), shardsOf(w.cluster), w.observer), nil)
 	return err
 }
 

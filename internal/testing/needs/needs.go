@@ -30,11 +30,25 @@ func Nodes(t testing.TB) {
 // does not count.
 func Root(t testing.TB) {
 	t.Helper()
-	skipUnless(t, Privileged(), "root")
+	skipUnless(t, isPrivileged(), "root")
 }
 
 // Privileged reports whether the process has what Root asks for. It is for a test that covers more cases as root.
-func Privileged() bool {
+func Privileged(t testing.TB) bool {
+	t.Helper()
+	if !isPrivileged() {
+		Repeat(t, "as root")
+	}
+	return isPrivileged()
+}
+
+// Repeat marks a test that has left something out. CI's `make check` omits all others that its `make test` has passed.
+func Repeat(t testing.TB, how string) {
+	t.Helper()
+	t.Log("make check covers more " + how) // for tools/remaining.sh
+}
+
+func isPrivileged() bool {
 	const wanted = 1<<unix.CAP_SYS_ADMIN | 1<<unix.CAP_NET_ADMIN | 1<<unix.CAP_MKNOD
 	var sets [2]unix.CapUserData
 	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0])

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/internal/testing/mutants"
 	"eggsfs/internal/testing/patch"
+	"eggsfs/internal/testing/seed"
 )
 
 var (
@@ -29,7 +30,7 @@ func TestMutants(t *testing.T) {
 	fmt.Println("| planted | found by | after seeds | seconds |\n|---|---|---|---|")
 	only := regexp.MustCompile(*plantFlag)
 	for i, m := range slices.Concat(mutants.Simulation, mutants.Snapshots) {
-		first := Seed(*firstFlag)
+		first := Seed(seed.Get(t))
 		if i >= len(mutants.Simulation) {
 			first += firstWithSnapshots
 		}

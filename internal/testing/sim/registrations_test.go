@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -22,12 +23,11 @@ import (
 // can be removed and no registration is left. It runs apart from TestSeeds, whose leaders never last long enough to
 // evict.
 func TestLockers(t *testing.T) {
-	n := uint64(*seedsFlag) / 3
+	seeds := slices.Collect(seed.Runs(t, 8))
 	evictions, delegations := 0, 0
-	for i := range n {
-		s := Seed(*firstFlag + (seed.Get(t)-1)*n + i)
+	for _, s := range seeds {
 		synctest.Test(t, func(t *testing.T) {
-			x := &lockTest{w: newWorld(s), trusted: map[uint64]time.Duration{}}
+			x := &lockTest{w: newWorld(Seed(s)), trusted: map[uint64]time.Duration{}}
 			x.run()
 			x.w.close()
 			if len(x.w.faults) > 0 {
@@ -36,7 +36,7 @@ func TestLockers(t *testing.T) {
 			evictions, delegations = evictions+x.evictions, delegations+x.delegations
 		})
 	}
-	if !t.Failed() && n >= 8 && (evictions == 0 || delegations == 0) {
+	if !t.Failed() && len(seeds) >= 8 && (evictions == 0 || delegations == 0) {
 		t.Errorf("%d evictions and %d delegations: this says little", evictions, delegations)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,16 +16,9 @@ import (
 	"eggsfs/internal/testing/seed"
 )
 
-var (
-	seedFlag  = flag.Uint64("seed", 0, "run this seed only")
-	firstFlag = flag.Uint64("first", 1, "the first seed")
-	seedsFlag = flag.Int("seeds", 24, "how many seeds to run")
-	traceFlag = flag.Int("trace", 200, "how many messages of a run that fails to print, from its end")
+var traceFlag = flag.Int("trace", 200, "how many messages of a run that fails to print, from its end")
 
-	snapshotSeedsFlag = flag.Int("snapshot-seeds", 8, "how many seeds with named snapshots to run")
-
-	replaysFlag = flag.Int("replays", 8, "how many seeds to run twice")
-)
+const replays = 8 // how many seeds run twice
 
 // TestMain spends less time on garbage collection: a run allocates a lot and keeps little.
 func TestMain(m *testing.M) {
@@ -43,11 +37,10 @@ func runSeed(t *testing.T, seed Seed) (r *Report) {
 // useful only if it fails again.
 func TestReplay(t *testing.T) {
 	needs.Time(t)
-	for i := range uint64(*replaysFlag) {
+	for s := range seed.Runs(t, replays) {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
-			seed := firstReplay + Seed(*firstFlag+i)
-			checkReplay(t, runSeed(t, seed))
+			checkReplay(t, runSeed(t, firstReplay+Seed(s)))
 		})
 	}
 }
@@ -68,8 +61,8 @@ func checkFaults(t *testing.T, r *Report) {
 
 // TestSnapshots is TestSeeds for the seeds with named snapshots. It replays the first ones.
 func TestSnapshots(t *testing.T) {
-	n := seed.Sample(1, *snapshotSeedsFlag)
-	first := firstWithSnapshots + Seed(*firstFlag+(seed.Get(t)-1)*uint64(n))
+	seeds := slices.Collect(seed.Runs(t, seed.Sample(t, 1, 8)))
+	n := len(seeds)
 	var counts [snapshotEvents]atomic.Int64
 	t.Cleanup(func() {
 		for event := range counts {
@@ -78,8 +71,8 @@ func TestSnapshots(t *testing.T) {
 			}
 		}
 	})
-	for i := range n {
-		seed := first + Seed(i)
+	for i, s := range seeds {
+		seed := firstWithSnapshots + Seed(s)%firstWithSnapshots
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			began := time.Now()
@@ -90,7 +83,7 @@ func TestSnapshots(t *testing.T) {
 			if testing.Verbose() {
 				t.Logf("%d messages in %v, which took %v; events %v", r.Events, r.Took, time.Since(began), r.snapshots)
 			}
-			if checkFaults(t, r); 0 < i && i <= *replaysFlag {
+			if checkFaults(t, r); 0 < i && i <= replays {
 				checkReplay(t, r)
 			}
 		})
@@ -99,11 +92,8 @@ func TestSnapshots(t *testing.T) {
 
 // TestSeeds finds faults that nobody wrote a scenario for.
 func TestSeeds(t *testing.T) {
-	n := seed.Sample(1, *seedsFlag)
-	first := *firstFlag + (seed.Get(t)-1)*uint64(n)
-	if *seedFlag > 0 {
-		first, n = *seedFlag, 1
-	}
+	seeds := slices.Collect(seed.Runs(t, seed.Sample(t, 1, 24)))
+	n := len(seeds)
 	var lookups, known, confined atomic.Int64
 	var steps [len(oneSteps{})]atomic.Int64
 	t.Cleanup(func() {
@@ -115,12 +105,12 @@ func TestSeeds(t *testing.T) {
 		if !t.Failed() && n >= 50 && confined.Load() == 0 {
 			t.Error("no client was confined to a volume")
 		}
-		if !t.Failed() && 5*known.Load() < lookups.Load() {
+		if !t.Failed() && (n > 4 || !seed.Chosen()) && 5*known.Load() < lookups.Load() {
 			t.Errorf("%d of %d lookups were answered by a lease: this says little about leases", known.Load(), lookups.Load())
 		}
 	})
-	for i := range uint64(n) {
-		seed := Seed(first + i)
+	for _, s := range seeds {
+		seed := Seed(s)
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			began := time.Now()

@@ -3,6 +3,7 @@
 package whole
 
 import (
+	"fmt"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -12,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -23,7 +25,8 @@ const maxClientMemory = 300_000
 func TestScaleClients(t *testing.T) {
 	clients := 5000
 	if s := os.Getenv("EGGS_CLIENTS"); s != "" {
-		clients = int(number(t, s))
+		_, err := fmt.Sscan(s, &clients)
+		require.NoError(t, err)
 	}
 	runScenario(t, func(s *scenario) {
 		debug.SetGCPercent(100) // the clients keep gigabytes

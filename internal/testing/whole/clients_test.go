@@ -40,7 +40,7 @@ func (c crowd) run(s *scenario) []*client.Client {
 	require.NoError(t, s.Begin())
 	s.connect()
 	s.quiesce()
-	data, rng := make([]byte, c.fileSize), seed.Rand(t, 1)
+	data, rng := make([]byte, c.fileSize), seed.Content(t, 1)
 	for i := range data {
 		data[i] = byte(rng.Uint32())
 	}

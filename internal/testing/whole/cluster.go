@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,6 +111,9 @@ func (c *Cluster) add() (s *Server, err error) {
 
 // key returns the cluster's key file, which the first node writes.
 func (c *Cluster) key() string { return filepath.Join(c.dir, "cluster.key") }
+
+// IP returns the node's host.
+func (s *Server) IP() string { return s.host.IP }
 
 // Shift sets how far the node's clock is off.
 func (s *Server) Shift(by time.Duration) error {
@@ -232,11 +236,13 @@ func (c *Cluster) Ready() error {
 
 // Client opens the client library on a host of its own. timeout is that of its calls.
 func (c *Cluster) Client(ctx context.Context, timeout time.Duration) (*client.Client, string, error) {
-	return c.clientWith(ctx, client.Config{KeyFile: c.key(), Timeout: timeout})
+	return c.ClientWith(ctx, client.Config{Timeout: timeout})
 }
 
-func (c *Cluster) clientWith(ctx context.Context, cfg client.Config) (*client.Client, string, error) {
+// ClientWith is Client with more settings. The defaults are the cluster's key and a new host.
+func (c *Cluster) ClientWith(ctx context.Context, cfg client.Config) (*client.Client, string, error) {
 	c.clients++
+	cfg.KeyFile = cmp.Or(cfg.KeyFile, c.key())
 	ip := fmt.Sprintf("10.0.1.%d", c.clients)
 	if cfg.Network == nil {
 		cfg.Network = c.Net.Host(ip)
@@ -260,4 +266,14 @@ func (c *Cluster) Close() {
 	for _, s := range c.Servers {
 		s.log.Close()
 	}
+}
+
+// Logs returns the logs of the nodes in a directory.
+func Logs(dir string) (text []byte) {
+	paths, _ := filepath.Glob(filepath.Join(dir, "node*.log"))
+	for _, path := range paths {
+		log, _ := os.ReadFile(path)
+		text = fmt.Appendf(text, "---- %s\n%s", filepath.Base(path), log)
+	}
+	return text
 }

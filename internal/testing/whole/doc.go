@@ -14,8 +14,8 @@
 // faults at the same times, and not the same run. A run that fails leaves its history, its schedule and the logs of
 // its nodes in run/whole/SEED. Most often the same seed fails again within a few tries:
 //
-//	make sim SUITE=whole RUNS=100              # another seed each time
-//	make sim SUITE=whole RUNS=20 SEED=7        # the same seed each time
+//	make sim SUITE=whole RUNS=100 FROM=1000
+//	make explore TEST=TestWhole SEED=7   # the same seed until it fails
 //
 // # The model test of all features
 //

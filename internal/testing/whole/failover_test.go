@@ -68,7 +68,7 @@ func TestFailoverBound(t *testing.T) {
 
 // mount returns a mount without a kernel, and its host.
 func (s *scenario) mount(writeBehind bool) (*vfs.FS, string) {
-	c, host, err := s.clientWith(s.t.Context(), client.Config{
+	c, host, err := s.ClientWith(s.t.Context(), client.Config{
 		KeyFile: s.key(), Timeout: time.Minute, Lease: true, WriteBehind: writeBehind,
 	})
 	require.NoError(s.t, err)

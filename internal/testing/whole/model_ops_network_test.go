@@ -118,7 +118,7 @@ func (m *model) onLimitedLinks(limit func() (undo func())) {
 
 // writeBehind writes files through a client with write-behind, on the same host as the model's client.
 func (m *model) writeBehind() {
-	writer, _, err := m.clientWith(m.ctx, client.Config{
+	writer, _, err := m.ClientWith(m.ctx, client.Config{
 		KeyFile: m.key(), Timeout: 2 * time.Minute, WriteBehind: true, Network: m.Net.Host(m.host),
 	})
 	m.must(err)

@@ -144,7 +144,7 @@ func (m *model) snapshotPendingChanges() {
 		return
 	}
 	operator := m.client
-	writer, _, err := m.clientWith(m.ctx, client.Config{
+	writer, _, err := m.ClientWith(m.ctx, client.Config{
 		KeyFile: m.key(), Timeout: 2 * time.Minute, Lease: true, WriteBehind: true,
 	})
 	m.must(err)

@@ -26,7 +26,7 @@ func (m *model) streamToHardDisks() {
 	for _, s := range m.Servers {
 		m.addDisk(s, eggs.ClassHDD)
 	}
-	c, _, err := m.clientWith(m.ctx, client.Config{KeyFile: m.key(), Timeout: 2 * time.Minute, StreamMemory: 3 * span})
+	c, _, err := m.ClientWith(m.ctx, client.Config{KeyFile: m.key(), Timeout: 2 * time.Minute, StreamMemory: 3 * span})
 	m.must(err)
 	defer c.Close()
 	dir, err := c.Mkdir(m.ctx, eggs.Root, dirName, client.CreateOptions{Mode: 0o755})

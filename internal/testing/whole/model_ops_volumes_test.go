@@ -67,7 +67,7 @@ func (m *model) asTenant(volume string, f func()) {
 	operator := m.client
 	defer func() { m.client = operator }()
 	var err error
-	m.client, _, err = m.clientWith(m.ctx, client.Config{KeyFile: m.tenantKey(volume), Timeout: 2 * time.Minute})
+	m.client, _, err = m.ClientWith(m.ctx, client.Config{KeyFile: m.tenantKey(volume), Timeout: 2 * time.Minute})
 	m.must(err)
 	f()
 	m.must(m.client.Close())

@@ -236,7 +236,7 @@ func (m *model) newMount(cfg client.Config, limits *spool.Limits) *writingMount 
 	cfg.KeyFile = m.key()
 	cfg.Lease = true
 	cfg.Logger = slog.New(slog.NewTextHandler(m.trace, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	c, name, err := m.clientWith(m.ctx, cfg)
+	c, name, err := m.ClientWith(m.ctx, cfg)
 	m.must(err)
 	return &writingMount{name: name, client: c, fs: vfs.New(vfs.Config{
 		Backend: c, Kernel: noKernel{}, Processes: noKernel{}, Logger: cfg.Logger, Root: eggs.Root, CrossVolumes: true,

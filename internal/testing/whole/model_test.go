@@ -19,12 +19,8 @@ import (
 	"eggsfs/internal/testing/seed"
 )
 
-// Environment variables of `make sim SUITE=features`.
-const (
-	modelRunsEnv = "EGGS_MODEL_RUNS" // so many seeds
-	modelFromEnv = "EGGS_MODEL_FROM" // beginning with this one
-	modelOpsEnv  = "EGGS_MODEL_OPS"  // these operations, separated by commas, instead of the seed's choice
-)
+// modelOpsEnv names operations, separated by commas, that replace the seed's choice.
+const modelOpsEnv = "EGGS_MODEL_OPS"
 
 // modelSeeds are the seeds of `make check`. Each of fastLinkSeeds has copies, rewrites and a restore, which the cost of
 // a limited link would displace. linkSeed has full and slow links, only hardDiskSeed has hard disks, and hangSeed has
@@ -115,19 +111,12 @@ type model struct {
 // TestModel runs random operations of all features on a cluster, one after the other, and checks the properties in
 // model_properties_test.go after each. A seed enables only some operations, so that rare pairs of them meet often.
 func TestModel(t *testing.T) {
-	if s := os.Getenv(seedEnv); s != "" {
-		synctest.Test(t, func(t *testing.T) { runModel(t, number(t, s)) })
+	if isRun() {
+		synctest.Test(t, func(t *testing.T) { runModel(t, seed.Get(t)) })
 		return
 	}
 	needOwnMounts(t)
-	seeds := seed.Sample(modelSeeds[:1], modelSeeds)
-	if runs := os.Getenv(modelRunsEnv); runs != "" {
-		seeds = nil
-		for i := range number(t, runs) {
-			seeds = append(seeds, number(t, cmp.Or(os.Getenv(modelFromEnv), "1"))+i)
-		}
-	}
-	for _, seed := range seeds {
+	for seed := range seed.Runs(t, 0, seed.Sample(t, modelSeeds[:1], modelSeeds)...) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			startProcess(t, "TestModel", seed, ownMounts())

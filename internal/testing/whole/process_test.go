@@ -2,14 +2,12 @@ package whole
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,12 +15,13 @@ import (
 	"time"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
 )
 
 // runOne does one run, in a process of its own. It exits within the bubble, which would otherwise wait for leaked
 // goroutines forever.
 func runOne(t *testing.T) {
-	o := OptionsOf(number(t, os.Getenv(seedEnv)))
+	o := OptionsOf(seed.Get(t))
 	o.Data, o.Out = os.Getenv(dataEnv), os.Getenv(outEnv)
 	began := wallClock()
 	synctest.Test(t, func(t *testing.T) {
@@ -53,8 +52,8 @@ func leaks() string {
 }
 
 // startProcess does one run of a test in a new process.
-func startProcess(t *testing.T, test string, seed uint64, attr *syscall.SysProcAttr) {
-	summary, err := runProcess(t, test, seed, attr)
+func startProcess(t *testing.T, test string, seed uint64, attr *syscall.SysProcAttr, env ...string) {
+	summary, err := runProcess(t, test, seed, attr, env...)
 	if err != nil {
 		t.Error(err)
 		return
@@ -63,11 +62,11 @@ func startProcess(t *testing.T, test string, seed uint64, attr *syscall.SysProcA
 }
 
 // runProcess is startProcess, but returns the first line that the run has printed, or its failure.
-func runProcess(t *testing.T, test string, seed uint64, attr *syscall.SysProcAttr) (summary string, _ error) {
+func runProcess(t *testing.T, test string, n uint64, attr *syscall.SysProcAttr, env ...string) (string, error) {
 	data, err := os.MkdirTemp(memoryDir(), "eggs-whole-")
 	require.NoError(t, err)
 	defer os.RemoveAll(data)
-	out, err := filepath.Abs(filepath.Join("../../../run", strings.ToLower(strings.TrimPrefix(test, "Test")), fmt.Sprint(seed)))
+	out, err := filepath.Abs(filepath.Join("../../../run", strings.ToLower(strings.TrimPrefix(test, "Test")), fmt.Sprint(n)))
 	if err == nil {
 		err = os.RemoveAll(out)
 	}
@@ -75,56 +74,21 @@ func runProcess(t *testing.T, test string, seed uint64, attr *syscall.SysProcAtt
 		err = os.MkdirAll(out, 0o755)
 	}
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), runLimit)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+test+"$", "-test.v")
+	cmd := exec.Command(os.Args[0], "-test.run=^"+test+"$", "-test.v")
 	cmd.SysProcAttr = attr
-	cmd.Env = append(os.Environ(), fmt.Sprint(seedEnv, "=", seed), dataEnv+"="+data, outEnv+"="+out, "GOTRACEBACK=all")
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // the process prints where it hangs
-	cmd.WaitDelay = 5 * time.Second
+	cmd.Env = append(os.Environ(), fmt.Sprint(seed.Variable, "=", n), dataEnv+"="+data, outEnv+"="+out, "GOTRACEBACK=all")
+	cmd.Env = append(cmd.Env, env...)
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
-	require.NoError(t, cmd.Start())
-	go endHung(ctx, cancel, cmd.Process.Pid)
-	err = cmd.Wait()
+	err = runLimits.Run(cmd)
 	text := output.Bytes()
 	if err != nil {
 		werr := os.WriteFile(filepath.Join(out, "output.txt"), text, 0o644)
 		return "", fmt.Errorf("seed %d: %w; the history, the schedule and the logs are in %s (%v)\n%s\n"+
-			"fake time does not pass for:\n%s", seed, err, out, werr,
+			"fake time does not pass for:\n%s", n, err, out, werr,
 			text[:min(len(text), 4<<10)], stuck(text, func(head, _ string) bool { return !strings.Contains(head, "(durable)") }))
 	}
-	return string(bytes.Split(text, []byte("\n"))[1]), os.RemoveAll(out)
-}
-
-// endHung calls end when a process has stopped working.
-func endHung(ctx context.Context, end func(), pid int) {
-	for last := time.Duration(0); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(hangAfter):
-		}
-		used := cpu(pid)
-		if used-last < leastWork {
-			end()
-			return
-		}
-		last = used
-	}
-}
-
-// cpu returns the CPU time that a process has used.
-func cpu(pid int) time.Duration {
-	const tick = 10 * time.Millisecond
-	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	f := bytes.Fields(b[bytes.LastIndexByte(b, ')')+1:])
-	if len(f) < 13 {
-		return 0
-	}
-	user, _ := strconv.Atoi(string(f[11]))
-	system, _ := strconv.Atoi(string(f[12]))
-	return time.Duration(user+system) * tick
+	return string(bytes.Split(text, []byte("\n"))[2]), os.RemoveAll(out) // after the name and the seed
 }
 
 // stuck returns a few of a bubble's goroutines.

@@ -148,13 +148,12 @@ func runScenario(t *testing.T, steps func(*scenario)) {
 	dir, err := os.MkdirTemp(memoryDir(), "eggs-whole-")
 	require.NoError(t, err)
 	defer os.RemoveAll(dir)
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v",
-		"-test.timeout="+runLimit.String())
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
 	cmd.Env = append(os.Environ(), scenarioEnv+"="+dir)
-	if output, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, output)
-	} else {
-		t.Logf("%s", output)
+	cmd.Stdout = t.Output()
+	cmd.Stderr = cmd.Stdout
+	if err := runLimits.Run(cmd); err != nil {
+		t.Errorf("%v\n%s", err, Logs(dir))
 	}
 }
 

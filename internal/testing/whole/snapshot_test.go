@@ -32,7 +32,7 @@ func TestClientKeyCannotDestroySnapshot(t *testing.T) {
 		_, err := operator.MakeKey(ctx, auth.Client.String(), "user", key)
 		require.NoError(t, err)
 		u := &destroyer{t: t, written: map[eggs.InodeID][]byte{}}
-		u.Client, _, err = s.clientWith(ctx, client.Config{KeyFile: key, Timeout: time.Minute})
+		u.Client, _, err = s.ClientWith(ctx, client.Config{KeyFile: key, Timeout: time.Minute})
 		require.NoError(t, err)
 		u.populate()
 		want, err := describe(ctx, operator, u.data)

@@ -42,7 +42,7 @@ func findBug(t *testing.T, test, bug string, suits func(seed uint64) bool) {
 			continue
 		}
 		runs++
-		_, err := runProcess(t, test, seed, ownMounts())
+		_, err := runProcess(t, test, seed, ownMounts(), shortYearsEnv+"=1")
 		if err == nil {
 			continue
 		}

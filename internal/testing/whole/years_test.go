@@ -17,13 +17,11 @@ import (
 	"eggsfs/internal/node"
 	"eggsfs/internal/node/config"
 	"eggsfs/internal/testing/needs"
+	"eggsfs/internal/testing/seed"
 )
 
-// Environment variables of `make sim SUITE=years`.
-const (
-	yearsRunsEnv = "EGGS_YEARS_RUNS" // so many seeds, of full length
-	yearsFromEnv = "EGGS_YEARS_FROM" // beginning with this one
-)
+// shortYearsEnv is set for the runs of the fixed seeds.
+const shortYearsEnv = "EGGS_YEARS_SHORT"
 
 const (
 	day   = 24 * time.Hour
@@ -65,23 +63,20 @@ type years struct {
 // and years_properties_test.go what must hold.
 func TestYears(t *testing.T) {
 	needs.Time(t)
-	if s := os.Getenv(seedEnv); s != "" {
+	if isRun() {
 		runtime.GOMAXPROCS(1) // runs are parallel, and idle threads would spin
-		synctest.Test(t, func(t *testing.T) { runYears(t, number(t, s)) })
+		synctest.Test(t, func(t *testing.T) { runYears(t, seed.Get(t)) })
 		return
 	}
 	needOwnMounts(t)
-	seeds := shortYearsSeeds
-	if runs := os.Getenv(yearsRunsEnv); runs != "" {
-		seeds = nil
-		for i := range number(t, runs) {
-			seeds = append(seeds, number(t, cmp.Or(os.Getenv(yearsFromEnv), "1"))+i)
-		}
+	var env []string
+	if !seed.Chosen() {
+		env = []string{shortYearsEnv + "=1"}
 	}
-	for _, seed := range seeds {
+	for seed := range seed.Runs(t, 0, shortYearsSeeds...) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			startProcess(t, "TestYears", seed, ownMounts())
+			startProcess(t, "TestYears", seed, ownMounts(), env...)
 		})
 	}
 }
@@ -113,7 +108,7 @@ func runYears(t *testing.T, seed uint64) {
 	y.fillDisks()
 	all := incidentsOf(seed)[:fullIncidents]
 	interval := 5 * year / time.Duration(len(all))
-	if os.Getenv(yearsRunsEnv) == "" {
+	if os.Getenv(shortYearsEnv) != "" {
 		all = all[:shortIncidents]
 	}
 	var names []string

@@ -115,7 +115,7 @@ func TestPreserveReportsLosses(t *testing.T) {
 		"/src/late: not preserved: modification time 2286-11-20T17:46:40.999999999Z (stored as 2262-",
 		"/src/linked: not preserved: link count (the source has 2 names, 1 of them outside of the copy)",
 	}
-	if needs.Privileged() {
+	if needs.Privileged(t) {
 		s.must(unix.Setxattr("src/fine", "trusted.a", nil, 0), unix.Setxattr("src/fine", "user.a", nil, 0))
 		want = append(want, "/src/fine: not preserved: extended attribute trusted.a (EggsFS supports only user.*")
 	}
@@ -123,7 +123,7 @@ func TestPreserveReportsLosses(t *testing.T) {
 		s.wantErrors(s.copy("put", "src", "/", false), want...)
 	}
 	if a := s.attr("/src/fine"); s.attr("/src/late").Size+s.attr("/src/linked").Size != 2 ||
-		needs.Privileged() && len(a.Xattrs) != 1 {
+		needs.Privileged(t) && len(a.Xattrs) != 1 {
 		t.Errorf("the rest was not copied: %+v", a)
 	}
 

@@ -69,7 +69,7 @@ func TestVerify(t *testing.T) {
 		{"dir", "default ACL is not in the source", false, setXattr(defaultACL, aclOf(6, 4, 4, 4, 0))},
 		{"count", "link count is 2, not 1", false, func(p string) error { return os.Link(p, "outside") }},
 	}
-	if needs.Privileged() {
+	if needs.Privileged(t) {
 		all = append(all,
 			difference{"owner", "owner is 1, not 0", false, func(p string) error { return os.Chown(p, 1, -1) }},
 			difference{"group", "group is 1, not 0", false, func(p string) error { return os.Chown(p, -1, 1) }})
@@ -132,14 +132,14 @@ func TestVerifyLinksAndDevices(t *testing.T) {
 	device := func(p string, minor uint32) error {
 		return errors.Join(unix.Mknod(p, unix.S_IFCHR, int(unix.Mkdev(240, minor))), setTimes(p, 1, 1))
 	}
-	if needs.Privileged() {
+	if needs.Privileged(t) {
 		s.must(device("src/d/device", 1))
 		want = append(want, "out/d/device: differs from /src/d/device: device is 240:2, not 240:1")
 	}
 	s.must(setTimes("src/d", 1, 1), s.copy("put", "src", "/", true))
 	s.wantErrors(s.getAndDamage(true, func() error {
 		err := unix.Renameat2(unix.AT_FDCWD, "out/d/x2", unix.AT_FDCWD, "out/d/y2", unix.RENAME_EXCHANGE)
-		if needs.Privileged() {
+		if needs.Privileged(t) {
 			err = errors.Join(err, os.Remove("out/d/device"), device("out/d/device", 2))
 		}
 		return errors.Join(err, setTimes("out/d", 1, 1))

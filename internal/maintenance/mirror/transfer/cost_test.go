@@ -15,6 +15,7 @@ import (
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -63,6 +64,7 @@ func TestRotatedLog(t *testing.T) {
 // TestManyHoles: the holes that a file cannot record were transferred as zeros. Data that only has the checksum of zeros
 // must still be.
 func TestManyHoles(t *testing.T) {
+	needs.Time(t)
 	onPairWith(t, spans(MinHole, 4, 2), spans(MinHole, 4, 2), func(p *pair) {
 		for _, d := range p.replica.w.Disks() {
 			d.Discard()

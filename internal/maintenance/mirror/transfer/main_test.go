@@ -169,7 +169,7 @@ func (p *pair) describe(tree treesync.Tree) string {
 // random returns bytes that differ in each call.
 func (p *pair) random(n int) []byte {
 	p.noise++
-	b, rng := make([]byte, n), seed.Rand(p, p.noise)
+	b, rng := make([]byte, n), seed.Content(p, p.noise)
 	for i := 0; i < n; i += 61 {
 		b[i] = byte(rng.Uint32())
 	}

@@ -25,7 +25,7 @@ var plain = client.CreateOptions{Mode: 0o644}
 // TestAppend: an append to a file of 1 GiB costs less than 8 MiB of traffic with the source, whatever the span borders.
 func TestAppend(t *testing.T) {
 	onPairWith(t, spans(32<<20, 1, 0), spans(5<<20, 1, 0), func(p *pair) {
-		chunk, mebibytes := p.random(1<<20), seed.Sample(6, 1024)
+		chunk, mebibytes := p.random(1<<20), seed.Sample(t, 6, 1024)
 		p.create(p.source.root, "log", plain, func(w client.FileWriter) {
 			for range mebibytes {
 				p.write(w, chunk)
