@@ -56,6 +56,12 @@ func (l Limits) Run(cmd *exec.Cmd) error {
 	}
 }
 
+// CPUTime returns what this process and its descendants have used.
+func CPUTime() time.Duration {
+	_, used := processTree(os.Getpid())
+	return used
+}
+
 // processTree returns a process with its descendants, and the CPU time of these and of their ended children.
 func processTree(root int) (pids []int, used time.Duration) {
 	const tick = 10 * time.Millisecond

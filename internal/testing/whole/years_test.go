@@ -18,6 +18,7 @@ import (
 	"eggsfs/internal/node/config"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/watchdog"
 )
 
 // shortYearsEnv is set for the runs of the fixed seeds.
@@ -134,7 +135,7 @@ func runYears(t *testing.T, seed uint64) {
 		y.checkRestore()
 	}
 	fmt.Printf("%d nodes, %d days, in %.0f s of CPU time: %s\n", y.nodes, y.age()/day,
-		cpu(os.Getpid()).Seconds(), strings.Join(names, ","))
+		watchdog.CPUTime().Seconds(), strings.Join(names, ","))
 	os.Exit(0)
 }
 
