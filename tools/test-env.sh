@@ -1,7 +1,7 @@
 #!/bin/bash
 # test-env.sh PROGRAM ARGUMENTS...: runs a test binary for go test -exec, in the folder of its package. Syncs, garbage
 # collection and page faults are a quarter of the tests' processor time, so make check avoids them where they are not the
-# subject. make explore runs every test on the disk.
+# subject.
 unset GOGC
 export GODEBUG=madvdontneed=0${GODEBUG:+,$GODEBUG}
 

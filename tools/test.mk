@@ -66,6 +66,9 @@ C_COMPILER := gcc gencat
 needs:
 	@tools/needs.sh $(PROGRAMS)
 
+# A chosen seed would replace all fixed ones.
+check: export EGGS_SEED =
+check: export EGGS_RUNS =
 check: ## run everything that gates a change, and fail on a skipped test (45 minutes, as root, after make deps)
 	@[ "$$(id -u)" = 0 ] || { echo "make check needs root, for mounts and network namespaces. make test does not." >&2; exit 1; }
 	@tools/needs.sh $(PROGRAMS) $(C_COMPILER) promtool helm qemu-system-x86_64

@@ -15,6 +15,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -38,7 +39,7 @@ func unexpired(t testing.TB, c client.Operator, shard eggs.ShardID) (n int) {
 func TestNothingLeft(t *testing.T) {
 	needs.Time(t)
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
-	rnd := rand.New(rand.NewSource(1))
+	rnd := rand.New(rand.NewSource(seed.Rand(t, 0).Int64()))
 	dirs := []eggs.InodeID{eggs.Root}
 	for i := range 12 {
 		dirs = append(dirs, memcluster.Mkdir(t, c, dirs[rnd.Intn(len(dirs))], fmt.Sprint("d", i)))

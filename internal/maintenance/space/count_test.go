@@ -15,6 +15,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/testtree"
 )
 
@@ -104,7 +105,7 @@ func randomChange(t *testing.T, c *client.Client, rng *rand.Rand, tops []eggs.In
 // copies, removed directories, a volume and snapshots.
 func TestDeletedIsWhatPurgeRemoves(t *testing.T) {
 	needs.Time(t)
-	for seed := range uint64(3) {
+	for seed := range seed.Runs(t, 3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			_, c := newCluster(t)
 			rng := rand.New(rand.NewPCG(seed, 1))

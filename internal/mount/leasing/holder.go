@@ -129,8 +129,7 @@ func (h *Holder) BeginWriting(s Stage) {
 }
 
 // Rank reports whether a replacement may write. Beside others it first needs its start time from the shard.
-func (h *Holder) Rank() bool {
-	s := h.State()
+func (h *Holder) Rank(s registration.LeaseState) bool {
 	if s.Begun == 0 {
 		h.Lease().SetBegun(writelease.BeginsNow)
 	}
@@ -245,9 +244,9 @@ func (h *Holder) Position(own eggs.InodeID) Position {
 
 // Located follows a lookup of the newest version, which is 0 if there is none. A version that the last grant has not
 // named precedes the changes only if the lease has held until the lookup's answer.
-func (h *Holder) Located(ctx context.Context, newest, own eggs.InodeID) (err error) {
+func (h *Holder) Located(ctx context.Context, newest, own eggs.InodeID, hasChanges bool) (err error) {
 	if s := h.State(); h.seen.Unlocated && newest != 0 {
-		if newest != s.Target && newest != h.base {
+		if hasChanges && newest != s.Target && newest != h.base {
 			s, err = h.Refresh(ctx, true)
 		}
 		if err == nil && !s.Lost {

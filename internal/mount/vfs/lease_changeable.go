@@ -102,7 +102,7 @@ func (f *changeable) covers(s leasing.Position, q writelease.Request, a access) 
 	case s.Grants == 0:
 		return false
 	case q.Mode == writelease.Replace && a.writesHead():
-		return f.lease.Rank()
+		return f.lease.Rank(s.LeaseState)
 	}
 	return q.Mode == writelease.None || s.Rights.Covers(q)
 }
@@ -158,7 +158,7 @@ func (f *changeable) locateLeased(ctx context.Context) (*client.Attr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newest, f.lease.Located(ctx, cmp.Or(newest, &client.Attr{}).ID, f.id)
+	return newest, f.lease.Located(ctx, cmp.Or(newest, &client.Attr{}).ID, f.id, f.state.unpublished())
 }
 
 // catchUpToLease moves the content to the newest version. The kernel's pages stay: those of bytes that other holders

@@ -258,3 +258,19 @@ func (e *eviction) chmod() {
 		a.t.Errorf("after the chmod: %+v, %v", now.Attr, err)
 	}
 }
+
+// TestDelegateAwaitsNoHeartbeat: under a delegation a grant names no version, which must not make a mount doubt it.
+func TestDelegateAwaitsNoHeartbeat(t *testing.T) {
+	runTwo(t, true, func(a, _ *testFS) {
+		a.put("f", 0, 0, "....")
+		before := a.world.Count(wire.MethodHeartbeat)
+		for range 10 {
+			h := a.open("f", unix.O_RDWR)
+			a.writeAt(h, 1, "x")
+			a.closeFile(h)
+		}
+		if n := a.world.Count(wire.MethodHeartbeat) - before; n > 0 {
+			a.t.Errorf("ten changes took %d heartbeats", n)
+		}
+	})
+}

@@ -40,7 +40,7 @@ func (f writeOnce) checkLease(ctx context.Context, a access) (*writelease.Reques
 		return nil, f.lease.Truncated(ctx)
 	case f.lease.History().Written, stage == leasing.Undecided && (a.resizes() || a.kind == accessZero):
 	case stage == leasing.Undecided && a.writesHead():
-		if !f.lease.Rank() {
+		if !f.lease.Rank(s) {
 			return new(writelease.Whole(writelease.Replace)), nil
 		}
 		if int64(s.InPlace) > f.lease.History().InPlaceBefore {
@@ -129,6 +129,8 @@ func (f writeOnce) renewLease(ctx context.Context) (err error) {
 	})
 	if errors.Is(err, registration.ErrRefused) && s.Lost {
 		return f.giveUp(f.leaseLostError(), false)
+	} else if f.lease.State().Superseded {
+		f.loseName(claim.Removed, causeSuperseded)
 	}
 	return err
 }

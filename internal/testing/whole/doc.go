@@ -38,6 +38,7 @@
 //
 //	make sim SUITE=years RUNS=20 FROM=1000
 //	make sim SUITE=years SEED=7
+//	EGGS_YEARS_SHORT=1 make sim SUITE=years SEED=4   # at the length of make check
 //
 // # Files in use
 //
