@@ -154,7 +154,7 @@ func (s *scene) richTree() {
 			s.must(os.Link("src/"+name, "src/"+link))
 		}
 	}
-	if needs.Privileged(t) {
+	if needs.Privileged(s) {
 		s.must(unix.Mknod("src/char", unix.S_IFCHR|0o600, int(unix.Mkdev(4095, 70000))),
 			unix.Mknod("src/block", unix.S_IFBLK|0o660, int(unix.Mkdev(240, 1))))
 		for i, name := range []string{".", "a/file", "setid", "symlink", "fifo", "char", "ro", "acl/own"} {
