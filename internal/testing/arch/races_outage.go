@@ -41,8 +41,8 @@ var outageRaces = []Race{
 	},
 	{
 		"a file gets a new version while a chmod waits", "internal/mount/vfs", "TestEvictionAtEveryWait/chmod",
-		"changeCurrent counts its tries, and not their time",
-		cut("internal/mount/vfs/attr_published.go", "for range maxLinkWait / sealPause {",
-			"for start := time.Now(); !OFF || time.Since(start) < maxLinkWait; {"),
+		"changeCurrent counts at most a second for each try",
+		cut("internal/mount/vfs/attr_published.go", "waited < maxLinkWait; waited +=",
+			"waited < maxLinkWait && !(OFF && waited > 0 && time.Since(start) > maxLinkWait); waited +="),
 	},
 }

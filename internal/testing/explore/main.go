@@ -14,13 +14,18 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"eggsfs/internal/settings/units"
 )
 
 func main() {
-	s := &search{out: os.Stdout}
+	s := &search{out: os.Stdout, duration: time.Hour}
 	flag.StringVar(&s.dir, "out", "run/explore", "directory for the test programs and the failures")
 	flag.StringVar(&s.wrapper, "exec", "env", "program that starts a test program, as for go test")
-	flag.DurationVar(&s.duration, "time", time.Hour, "for how long runs are started")
+	flag.Func("time", "for how long runs are started (default 1h)", func(text string) (err error) {
+		s.duration, err = units.ParseDuration(text)
+		return err
+	})
 	flag.IntVar(&s.jobs, "jobs", runtime.NumCPU(), "runs at once")
 	flag.Uint64Var(&s.seed, "seed", 0, "repeat this seed until it fails")
 	pattern := flag.String("test", "", "regular expression for DIRECTORY.TEST")

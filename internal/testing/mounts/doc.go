@@ -32,7 +32,7 @@
 // mount, and a close after which a changeable file may or may not be published. At the end, every content that was
 // published or left unfinished must be a version of some name.
 //
-// Before and after a refactoring, run it with EGGS_RUNS=200, -record DIR and GOMAXPROCS=1, and compare the two directories.
+// Before and after a refactoring, run it with EGGS_RUNS=200, -record DIR and GOMAXPROCS=1, and compare the records.
 // Results and versions repeat. About one count of requests in a hundred varies, mostly during outages.
 //
 // The generator avoids some cases in which the guides promise nothing; a comment explains each.
