@@ -133,9 +133,6 @@ func delayText(d membership.Delay) string {
 	switch {
 	case d.Hold != "":
 		all = append(all, d.Hold)
-	case d.NonErasing != 0:
-		all = append(all, fmt.Sprintf("%s, which disk %s can't do: repair it, or drain and retire it", erasing,
-			d.NonErasing))
 	case d.Erasing:
 		all = append(all, erasing+", which takes a minute or two")
 	}

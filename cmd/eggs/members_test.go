@@ -42,8 +42,6 @@ func TestDelayText(t *testing.T) {
 		"no file has blocks there": {},
 		"retire-after":             {Hold: "set retire-after"},
 		"takes a minute or two":    {Erasing: true},
-
-		"which disk " + eggs.DiskID(7).String() + " can't do": {Erasing: true, NonErasing: 7},
 	} {
 		if got := delayText(d); !strings.Contains(got, want) {
 			t.Errorf("%+v: %s, want %s", d, got, want)

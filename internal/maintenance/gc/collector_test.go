@@ -256,18 +256,18 @@ func TestMoved(t *testing.T) {
 	memcluster.Check(t, c)
 }
 
-// TestDiskDown: a disk that does not answer leaves its files for later, which
+// TestDiskDown: a failing disk kept the space of all others. Only its own blocks stay, which
 // is told; when it is back nothing is left.
 func TestDiskDown(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	memcluster.Put(t, c, eggs.Root, "f", 200_000)
 	memcluster.Put(t, c, eggs.Root, "small", 10)
 	memcluster.Empty(t, c, eggs.Root)
-	w.Disks()[2].Fail(eggs.E("test", eggs.IO, "broken"))
+	w.Disks()[2].Fail(eggs.E("test", eggs.BadDisk, "broken"))
 	g := newCollector(c)
 	r, err := g.CollectAll(bg)
-	if err == nil || r.Left != 1 || len(r.Reasons) != 1 {
-		t.Fatalf("%+v %v", r, err)
+	if r.Files != 2 || r.Deferred < 2 || w.Blocks() != r.Deferred || err != nil {
+		t.Fatalf("%+v, %v; %d blocks are left", r, err, w.Blocks())
 	}
 	memcluster.Check(t, c)
 	w.Disks()[2].Fail(nil)

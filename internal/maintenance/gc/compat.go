@@ -17,3 +17,7 @@ func retainsVersions(r *wire.Routes) bool { return r.GetProtocol() >= wire.Shari
 // recordsBackups reports whether the coordinator knows the newest backups. In a cluster with an older protocol,
 // thinning ignores them.
 func recordsBackups(r *wire.Routes) bool { return r.GetProtocol() >= wire.BackupTimesVersion }
+
+// defersErases reports whether shards record the erases that a disk has missed. In a cluster with an older protocol, a
+// file waits for all its disks.
+func defersErases(r *wire.Routes) bool { return r.GetProtocol() >= wire.AbsentDiskVersion }

@@ -12,12 +12,11 @@ import (
 // must not hold up the deletions that free the other disks.
 const settlePages = 2
 
-// settleDeferred erases blocks of a shard that disks have missed while they were absent. It leaves the disks that are
-// still away.
+// settleDeferred erases blocks of a shard that disks have missed. It leaves the disks that still fail.
 func (g *Collector) settleDeferred(ctx context.Context, shard eggs.ShardID, disks []uint64, t *tally) {
 	var wg sync.WaitGroup
 	for _, disk := range disks {
-		if f := g.diskFact(ctx, disk); f.GetRetired() || f.GetSilentSince() == 0 {
+		if g.diskFact(ctx, disk).GetRetired() || !g.avoids(ctx, disk, t) {
 			wg.Go(func() { t.check(g.settleDisk(ctx, shard, disk, t)) })
 		}
 	}
@@ -40,7 +39,7 @@ func (g *Collector) settleDisk(ctx context.Context, shard eggs.ShardID, disk uin
 		for _, cert := range reply.Results[0].GetSpanCondemned().GetErase() {
 			erases = append(erases, &blockErase{cert: cert})
 		}
-		g.eraseOnDisk(ctx, erases)
+		g.eraseOnDisk(ctx, erases, t)
 		retired := g.diskFact(ctx, disk).GetRetired()
 		v = &wire.SettleErases{Disk: disk}
 		for _, e := range erases {
@@ -50,7 +49,7 @@ func (g *Collector) settleDisk(ctx context.Context, shard eggs.ShardID, disk uin
 				v.Proofs = append(v.Proofs, e.proof)
 			case retired:
 				v.Proofs = append(v.Proofs, e.unproven())
-			default:
+			case !isDiskFault(e.err):
 				failed = e.err
 			}
 		}

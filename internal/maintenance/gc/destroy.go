@@ -106,7 +106,7 @@ func (g *Collector) destroy(ctx context.Context, ids []eggs.InodeID, t *tally) [
 		}
 		group.Wait()
 		active = slices.DeleteFunc(active, func(d *destruction) bool { return d.removed || d.err != nil })
-		g.eraseSpans(ctx, active)
+		g.eraseSpans(ctx, active, t)
 	}
 	return all
 }

@@ -46,9 +46,8 @@
 //
 // A transient file is destroyed from its end: condemn the last span, erase its blocks, which the disks answer with
 // proofs, remove the span given the proofs, and so on; at last remove the file. `remove k` and `condemn k-1` share a
-// request, and so do the first span and the file. When a disk does not answer, the file stays as it is and is tried
-// again later. An absent disk holds up no file: the shard records its blocks, and the collector erases them when the
-// disk has returned (deferred.go).
+// request, and so do the first span and the file. A disk that can't erase holds up no file: the shard records its
+// blocks, and the collector erases them when the disk works again (deferred.go).
 //
 // In a cluster with hard disks, up to 1,000 files of any shards take these steps in lockstep. Each disk then gets its
 // erases in groups, which share a sync of its journal.

@@ -18,16 +18,29 @@ type blockErase struct {
 	err   error
 }
 
-// unproven returns what stands for the proof of a disk that is retired or absent.
+// unproven returns what stands for the proof of a disk that has not erased the block.
 func (e *blockErase) unproven() *wire.Proof {
 	return &wire.Proof{Disk: e.cert.Disk, Block: e.cert.Block}
 }
 
-// errAbsent is the result of an erase that was not sent.
-var errAbsent = eggs.E("gc.Erase", eggs.Unavailable, "the disk is absent")
+// errNotSent is the result of an erase that was not sent.
+var errNotSent = eggs.E("gc.Erase", eggs.Unavailable, "the disk is silent, or has failed earlier erases")
+
+// isDiskFault reports whether an erase has failed for a cause that the status reports as a problem of its disk.
+func isDiskFault(err error) bool {
+	k := eggs.KindOf(err)
+	return k == eggs.BadDisk || k == eggs.Unavailable || k == eggs.Timeout
+}
+
+// avoids reports whether a round sends no erases to a disk. Otherwise each span would wait for its timeout.
+func (g *Collector) avoids(ctx context.Context, disk uint64, t *tally) bool {
+	_, failed := t.failedDisks.Load(disk)
+	f := g.diskFact(ctx, disk)
+	return defersErases(g.c.Routes()) && (failed || f.GetAbsent() || f.GetSilentSince() != 0 && !f.GetRetired())
+}
 
 // eraseSpans erases the blocks of the condemned spans of some files, disk by disk.
-func (g *Collector) eraseSpans(ctx context.Context, files []*destruction) {
+func (g *Collector) eraseSpans(ctx context.Context, files []*destruction, t *tally) {
 	byDisk := map[uint64][]*blockErase{}
 	for _, d := range files {
 		for i, e := range d.erases {
@@ -36,23 +49,24 @@ func (g *Collector) eraseSpans(ctx context.Context, files []*destruction) {
 	}
 	var wg sync.WaitGroup
 	for _, erases := range byDisk {
-		wg.Go(func() { g.eraseOnDisk(ctx, erases) })
+		wg.Go(func() { g.eraseOnDisk(ctx, erases, t) })
 	}
 	wg.Wait()
 }
 
 // eraseOnDisk erases blocks of one disk, a group at a time. It gives up on a disk that does not answer, since the
 // whole batch would wait for each timeout.
-func (g *Collector) eraseOnDisk(ctx context.Context, erases []*blockErase) {
+func (g *Collector) eraseOnDisk(ctx context.Context, erases []*blockErase, t *tally) {
 	var err error
-	if len(erases) > 0 && g.diskFact(ctx, erases[0].cert.Disk).GetAbsent() {
-		err = errAbsent
+	if len(erases) > 0 && g.avoids(ctx, erases[0].cert.Disk, t) {
+		err = errNotSent
 	}
 	for group := range slices.Chunk(erases, erasesPerDisk) {
 		if err == nil {
 			err = g.eraseTogether(ctx, group)
 		}
 		if err != nil {
+			t.failedDisks.Store(group[0].cert.Disk, true)
 			for _, e := range group {
 				e.err = err
 			}
@@ -60,7 +74,7 @@ func (g *Collector) eraseOnDisk(ctx context.Context, erases []*blockErase) {
 	}
 }
 
-// eraseTogether sends erases at the same time, so that their disk syncs once. It fails if none was answered.
+// eraseTogether sends erases at the same time, so that their disk syncs once. It fails if the disk failed all.
 func (g *Collector) eraseTogether(ctx context.Context, group []*blockErase) error {
 	if err := g.erasing.Acquire(ctx, int64(len(group))); err != nil {
 		return err
@@ -71,14 +85,14 @@ func (g *Collector) eraseTogether(ctx context.Context, group []*blockErase) erro
 		wg.Go(func() { e.proof, e.err = g.c.EraseBlock(ctx, e.cert) })
 	}
 	wg.Wait()
-	if slices.ContainsFunc(group, func(e *blockErase) bool { return eggs.KindOf(e.err) != eggs.Unavailable }) {
+	if slices.ContainsFunc(group, func(e *blockErase) bool { return !isDiskFault(e.err) }) {
 		return nil
 	}
 	return group[0].err
 }
 
-// proofsOf returns the proofs of a span's erases in order, and how many of them absent disks have to give later. When
-// other blocks could not be erased it fails with Kind BadDisk and the names of their disks.
+// proofsOf returns the proofs of a span's erases in order, and how many of them disks have to give later. In a cluster
+// that can't defer erases it fails instead, with Kind BadDisk and the names of those disks.
 func (g *Collector) proofsOf(ctx context.Context, erases []blockErase) (proofs []*wire.Proof, deferred int, _ error) {
 	var bad []eggs.DiskID
 	var cause error
@@ -88,11 +102,11 @@ func (g *Collector) proofsOf(ctx context.Context, erases []blockErase) (proofs [
 			proofs = append(proofs, e.proof)
 		case ctx.Err() != nil:
 			return nil, 0, &eggs.Error{Op: "gc.Erase", Kind: eggs.Canceled, Err: ctx.Err()}
-		case e.err == errAbsent:
-			proofs = append(proofs, e.unproven())
-			deferred++
 		case g.diskFact(ctx, e.cert.Disk).GetRetired(): // the shard wants no proof of such a disk
 			proofs = append(proofs, e.unproven())
+		case defersErases(g.c.Routes()):
+			proofs = append(proofs, e.unproven())
+			deferred++
 		default:
 			bad = append(bad, disk)
 			cause = e.err

@@ -88,16 +88,16 @@ func TestErasesGoTogether(t *testing.T) {
 	}
 }
 
-// TestBatchSkipsSilentDisk: a batch waits only once for a disk that does not answer. Its files stay until it is back.
+// TestBatchSkipsSilentDisk: a batch waits only once for a disk that does not answer. Its blocks stay until it is back.
 func TestBatchSkipsSilentDisk(t *testing.T) {
 	withDeletedFiles(t, func(t *testing.T, w *memcluster.World, c *slowErases) {
 		c.silent = uint64(w.Disks()[0].ID)
 		r, _ := newCollector(c).CollectDir(bg, eggs.Root)
-		if r.Left != deletedFiles || r.Files != 0 || len(c.groups[c.silent]) != 1 {
+		if r.Deferred != deletedFiles+1 || r.Files != deletedFiles || len(c.groups[c.silent]) != 1 {
 			t.Errorf("%v; the disk got the groups %v", r, c.groups[c.silent])
 		}
 		c.silent = 0
-		if r := collectAll(t, newCollector(c)); r.Files != deletedFiles || w.Blocks() != 0 {
+		if r := collectAll(t, newCollector(c)); r.Blocks != deletedFiles+1 || w.Blocks() != 0 {
 			t.Errorf("%v; %d blocks are left", r, w.Blocks())
 		}
 	})

@@ -105,6 +105,16 @@ func removeFile(id eggs.InodeID) *wire.Verb {
 	return &wire.Verb{Verb: &wire.Verb_RemoveFile{RemoveFile: &wire.RemoveFile{File: uint64(id)}}}
 }
 
+// CollectFiles destroys the due files of a shard ahead of Run's next round, which reports any failure.
+func (g *Collector) CollectFiles(ctx context.Context, shard eggs.ShardID) {
+	if g.cfg.Leads(shard) {
+		var t tally
+		var due dueFiles
+		_, _ = g.transients(ctx, shard, &due, &t)
+		_ = g.destroyAll(ctx, due.take(1), &t)
+	}
+}
+
 // CollectTransient destroys one file that has no name and is past its deadline. Kind Conflict when it is not.
 func (g *Collector) CollectTransient(ctx context.Context, id eggs.InodeID) (Report, error) {
 	var t tally

@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
 )
 
 // TestCollectNow: a full disk must have free space again at once after "rm -r", though the policy keeps what was
@@ -64,9 +65,9 @@ func TestCollectNow(t *testing.T) {
 }
 
 // TestCollectNowReportsWhatIsLeft: a file whose blocks could not be erased was forgotten by the next round, so that
-// 'eggs gc --now' succeeded without having freed it.
+// 'eggs gc --now' succeeded without having freed it. Later protocols defer the erase.
 func TestCollectNowReportsWhatIsLeft(t *testing.T) {
-	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 1))
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Protocol: wire.AbsentDiskVersion - 1}, memcluster.Policy(time.Hour, 1))
 	spans, _, err := c.BlockSpans(bg, memcluster.Put(t, c, eggs.Root, "f", 20_000), 0)
 	require.NoError(t, errors.Join(err, c.Unlink(bg, eggs.Root, "f", 0)))
 	disk := w.Disk(eggs.DiskID(spans[0].Blocks[0].Disk))

@@ -18,7 +18,7 @@ type Report struct {
 	Spans       int `json:"spans"`           // spans of blocks
 	Blocks      int `json:"blocks"`          // blocks erased
 	Links       int `json:"links,omitempty"` // hard links whose removal was finished
-	// Deferred counts the blocks that absent disks will erase when they return.
+	// Deferred counts the blocks that silent or failing disks will erase when they work again.
 	Deferred int `json:"deferred_blocks,omitempty"`
 
 	Left   int  `json:"left"`             // files whose blocks could not be erased now
@@ -43,7 +43,7 @@ func (r Report) String() string {
 		s += "; finished the removal of " + display.Count(r.Links, "hard link")
 	}
 	if r.Deferred > 0 {
-		s += "; absent disks will erase " + display.Count(r.Deferred, "block") + " when they return"
+		s += "; silent or failing disks will erase " + display.Count(r.Deferred, "block") + " when they work again"
 	}
 	if r.Left > 0 {
 		s += "; left " + display.Count(r.Left, "file") + " for later"
@@ -99,6 +99,8 @@ func (r *Report) reason(why string) {
 
 // tally is a Report that many goroutines add to.
 type tally struct {
+	failedDisks sync.Map // by id: they get no more erases
+
 	mu sync.Mutex
 	r  Report
 }

@@ -106,10 +106,6 @@ type Delay struct {
 	Writing int    // files under construction
 	Hold    string // if not "", no block is erased after a restore; for people
 	Erasing bool   // moved or deleted blocks wait to be erased
-
-	// NonErasing, if not 0, is a disk that holds up the erasure: a span is removed only when all its disks have erased
-	// it.
-	NonErasing eggs.DiskID
 }
 
 // DrainDelay returns what the drain of disks waits for.
@@ -120,9 +116,6 @@ func (v *View) DrainDelay(ctx context.Context, disks []eggs.DiskID) (Delay, erro
 	}
 	d := Delay{Unmoved: left.Linked, Writing: left.Writing, Hold: health.HoldNote(v.Facts, eggs.TimeOf(time.Now()))}
 	d.Erasing = d.Hold == "" && left.Expired > 0 && !slices.ContainsFunc(disks, v.keepsGarbage)
-	if all := v.nonErasing(); d.Erasing && len(all) > 0 {
-		d.NonErasing = eggs.DiskID(all[0].Id)
-	}
 	return d, nil
 }
 

@@ -97,7 +97,7 @@ func TestDrainOfReadOnlyDisk(t *testing.T) {
 	err = repair.NewScheduler(c, repair.AllShards{}, worker, repair.SchedulerConfig{}).Once(ctx, nil)
 	require.NoError(t, err)
 	want(0, 0, "drained")
-	if d, err := v.DrainDelay(ctx, want(1, 1, "draining").Disks); err != nil || d.NonErasing != failed {
+	if d, err := v.DrainDelay(ctx, want(1, 1, "draining").Disks); err != nil || !d.Erasing {
 		t.Errorf("the drain of the other disk waits for %+v, %v", d, err)
 	}
 	node.Draining = true
