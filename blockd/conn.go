@@ -47,10 +47,10 @@ type conn struct {
 	secure bool      // TLS: the peer has the cluster's key
 	failed bool      // the present request has failed
 
-	priority     diskqueue.Priority // of the present request
-	keepHeadroom bool               // of the present put
-	unwatch      func()             // see begin
-	queued       queuedSender
+	priority diskqueue.Priority // of the present request
+	lastPut  *wire.PutBlock
+	unwatch  func() // see begin
+	queued   queuedSender
 }
 
 // errHangUp ends a connection on which the error was sent already, or can't be sent.
@@ -125,7 +125,7 @@ func (c *conn) serve(req *wire.BlockRequest) error {
 	}
 	switch {
 	case req.GetPut() != nil:
-		c.keepHeadroom = req.GetPut().KeepHeadroom
+		c.lastPut = req.GetPut()
 		return c.write(req.GetPut().Certificate, true, c.put)
 	case req.GetPuts() != nil:
 		return c.putBlocks(req.GetPuts().Certificates)

@@ -24,8 +24,8 @@ func headroom(capacity, blocks uint64) uint64 {
 	return min(capacity/headroomShare, rounded*headroomPerBlock)
 }
 
-// checkHeadroom fails with Kind NoSpace if the puts that were admitted reach into the headroom.
-func (s *service) checkHeadroom() error {
+// checkHeadroom fails with Kind NoSpace if the puts that were admitted reach into the headroom, or its last half.
+func (s *service) checkHeadroom(half bool) error {
 	space, err := s.diskDir.Space()
 	if err != nil {
 		return err
@@ -35,7 +35,11 @@ func (s *service) checkHeadroom() error {
 	space.Free -= min(space.Free, s.volume.pending)
 	s.volume.mu.Unlock()
 	share := s.volume.share(space)
-	if keep := headroom(share.Capacity, s.blockCount()); share.Free < keep {
+	keep := headroom(share.Capacity, s.blockCount())
+	if half {
+		keep /= 2
+	}
+	if share.Free < keep {
 		return eggs.E("blockd.Put", eggs.NoSpace, fmt.Sprintf(
 			"%d bytes would be free, and repair leaves %d to writers", share.Free, keep))
 	}

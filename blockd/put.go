@@ -43,13 +43,13 @@ func (c *conn) put(wc *wire.Certificate) error {
 	} else if small {
 		store, need = c.putRecord, segment.HeaderBytes+int64(cert.Size)
 	}
-	done, err := s.volume.admit(s.diskDir, need)
+	done, err := s.volume.admit(s.diskDir, need, c.lastPut.GetUseReserve() && cert.Label != [16]byte{})
 	if err != nil {
 		return c.fail(s.refused(err), left)
 	}
 	defer done()
-	if c.keepHeadroom {
-		if err := s.checkHeadroom(); err != nil {
+	if half := c.lastPut.GetKeepHalfHeadroom(); half || c.lastPut.GetKeepHeadroom() {
+		if err := s.checkHeadroom(half); err != nil {
 			return c.fail(s.refused(err), left)
 		}
 	}

@@ -42,7 +42,7 @@ func (c *conn) putBlocks(certs []*wire.Certificate) error {
 	} else if !small { // one file after the other would be slower than concurrent requests
 		return c.fail(eggs.E("blockd.PutBlocks", eggs.Unsupported, "disk "+s.name()+" has no segments"), payload)
 	}
-	done, err := s.volume.admit(s.diskDir, need)
+	done, err := s.volume.admit(s.diskDir, need, false)
 	if err != nil {
 		return c.fail(s.refused(err), payload)
 	}

@@ -91,8 +91,9 @@ func (v *volume) share(space disk.Space) disk.Space {
 }
 
 // admit lets a put of size bytes begin, or fails with Kind NoSpace. done must
-// be called when the put is over.
-func (v *volume) admit(f *disk.Dir, size int64) (done func(), err error) {
+// be called when the put is over. With useReserve it may take a quarter of the reserve, or its size if that is more.
+// A data directory on the same file system needs half of the reserve.
+func (v *volume) admit(f *disk.Dir, size int64, useReserve bool) (done func(), err error) {
 	space, err := f.Space()
 	if err != nil {
 		return nil, err
@@ -100,15 +101,18 @@ func (v *volume) admit(f *disk.Dir, size int64) (done func(), err error) {
 	if space.NoInodes {
 		return nil, eggs.E("blockd.Put", eggs.NoSpace, "the file system has no free inodes")
 	}
-	need := uint64(size)
+	need, reserve := uint64(size), v.reserve
+	if useReserve {
+		reserve -= min(reserve, max(reserve/4, need))
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	// What others have written already is counted twice: near the reserve a put
 	// is refused rather than the reserve touched.
-	if space.Free < v.reserve+v.pending+need {
+	if space.Free < reserve+v.pending+need {
 		return nil, eggs.E("blockd.Put", eggs.NoSpace, fmt.Sprintf(
 			"%d bytes are free, %d are kept in reserve, %d are being written, %d are needed",
-			space.Free, v.reserve, v.pending, need))
+			space.Free, reserve, v.pending, need))
 	}
 	v.pending += need
 	return func() {

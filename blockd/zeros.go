@@ -34,7 +34,7 @@ func (c *conn) putZeros(wc *wire.Certificate) error {
 	if err := s.marks.refuse(cert.Block); err != nil {
 		return c.fail(err, 0)
 	}
-	done, err := s.volume.admit(s.diskDir, headerBytes+int64(len(*sums)))
+	done, err := s.volume.admit(s.diskDir, headerBytes+int64(len(*sums)), false)
 	if err != nil {
 		return c.fail(s.refused(err), 0)
 	}

@@ -148,7 +148,8 @@ func (c *Client) replaceBlocks(
 				s.Scratch.Disks, to = append(s.Scratch.Disks, uint64(to[0])), to[1:]
 			}
 		}
-		if err := c.swapBlocks(ctx, s, pages, cells, private.Options(b).KeepHeadroom); err != nil {
+		space := func(uint64) blockio.Space { return private.Options(b).Space }
+		if err := c.swapBlocks(ctx, s, pages, cells, space); err != nil {
 			return err
 		}
 	}
@@ -157,7 +158,7 @@ func (c *Client) replaceBlocks(
 
 // swapBlocks runs s with the page checksums and the cells of each new block. It writes them concurrently.
 func (c *Client) swapBlocks(
-	ctx context.Context, s *blockswap.Swap, pages [][]byte, cells [][][]byte, keepHeadroom bool,
+	ctx context.Context, s *blockswap.Swap, pages [][]byte, cells [][][]byte, space func(disk uint64) blockio.Space,
 ) error {
 	s.Shard, s.Logger = c.Shard, c.log
 	s.Put = func(ctx context.Context, certs []*wire.Certificate) ([]*wire.Proof, []eggs.DiskID, error) {
@@ -168,7 +169,7 @@ func (c *Client) swapBlocks(
 		for n, cert := range certs {
 			wg.Go(func() {
 				var err error
-				proofs[n], err = c.blocks.Put(ctx, cert, pages[n], cells[n], keepHeadroom)
+				proofs[n], err = c.blocks.Put(ctx, cert, pages[n], cells[n], space(cert.Disk))
 				if err != nil {
 					mu.Lock()
 					defer mu.Unlock()

@@ -81,7 +81,7 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 	var wg sync.WaitGroup
 	for i, cert := range certs {
 		wg.Go(func() {
-			proof, perr := u.file.c.blocks.Put(blockCtx[i], cert, u.enc.PageCRCs[i], u.enc.Blocks[i], false)
+			proof, perr := u.file.c.blocks.Put(blockCtx[i], cert, u.enc.PageCRCs[i], u.enc.Blocks[i], blockio.FreeSpace)
 			proofs[i] = proof
 			if perr != nil && context.Cause(blockCtx[i]) == errStalled && !blockio.IsBusy(perr) {
 				perr = &eggs.Error{

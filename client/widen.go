@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
@@ -13,7 +15,7 @@ import (
 // Widen rewrites a narrow span at the width that its policy wanted, and atomically swaps all its blocks if it still has
 // those listed in b. Open readers find the new blocks, and the garbage collector erases the old ones. Kinds: Conflict
 // if the span or its file has changed, NoSpace if there are still too few disks, Corrupt or Unavailable if it cannot be
-// read.
+// read. The disks that have the old blocks may be full.
 func (c *Client) Widen(ctx context.Context, b *BlockSpan) error {
 	return fail("Widen", b.File, "", c.widen(ctx, b))
 }
@@ -36,6 +38,12 @@ func (c *Client) widen(ctx context.Context, b *BlockSpan) error {
 		return err
 	}
 	return c.reencode(ctx, b, l, func(s *blockswap.Swap) {
+		s.Scratch.AnyFreeSpace = true
+		for _, d := range c.Routes().GetDisks() {
+			if d.Free < uint64(l.BlockSize()) && !b.isOn(d.Id) && len(s.Avoid) < blockswap.MaxAvoid {
+				s.Avoid = append(s.Avoid, eggs.DiskID(d.Id))
+			}
+		}
 		s.Exchange = func(scratch uint64, cookie []byte) *wire.Verb {
 			return &wire.Verb{Verb: &wire.Verb_WidenSpan{WidenSpan: &wire.WidenSpan{
 				File: uint64(b.File), Offset: uint64(b.Offset), Scratch: scratch, Cookie: cookie, Old: b.BlockIDs(),
@@ -65,7 +73,16 @@ func (c *Client) reencode(ctx context.Context, b *BlockSpan, l erasure.Layout, s
 	}}
 	s.Label = blockswap.LabelOf(b.span.Origin, l)
 	setup(s)
-	return c.swapBlocks(ctx, s, enc.PageCRCs, enc.Blocks, false)
+	return c.swapBlocks(ctx, s, enc.PageCRCs, enc.Blocks, func(disk uint64) blockio.Space {
+		if s.Scratch.AnyFreeSpace && b.isOn(disk) { // the erase of the old block returns the space
+			return blockio.UseReserve
+		}
+		return blockio.FreeSpace
+	})
+}
+
+func (b *BlockSpan) isOn(disk uint64) bool {
+	return slices.ContainsFunc(b.Blocks, func(c *wire.Certificate) bool { return c.Disk == disk })
 }
 
 // readSpanWhole fills data with the bytes of a span, from whole blocks that are verified.

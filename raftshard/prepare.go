@@ -192,6 +192,9 @@ func (p *preparation) choose(v *wire.InitiateSpan) *wire.Choice {
 		File: id, Parity: eggs.Parity{D: uint8(v.D), P: uint8(v.P)},
 		BlockSize: v.Stripes * v.CellSize, Class: uint8(v.Class), ByDefault: v.ByDefault,
 	}
+	if v.AnyFreeSpace {
+		c.BlockSize = 0
+	}
 	for _, d := range v.Disks {
 		c.Disks = append(c.Disks, eggs.DiskID(d))
 	}

@@ -259,12 +259,16 @@ func (*BlockRequest_Puts) isBlockRequest_Op() {}
 // PutBlock is followed by the page checksums (4 bytes, little-endian, per page of 4096 bytes) and then by the size
 // bytes of the block.
 // With keep_headroom it fails with NoSpace rather than use DiskStatus.headroom. An older service ignores that.
+// keep_half_headroom is the same for half of it. With use_reserve, a block with a label may take a part of the reserve:
+// it replaces one on the same disk that is no smaller. An older service ignores these, too.
 type PutBlock struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Certificate   *Certificate           `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`
-	KeepHeadroom  bool                   `protobuf:"varint,2,opt,name=keep_headroom,json=keepHeadroom,proto3" json:"keep_headroom,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Certificate      *Certificate           `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	KeepHeadroom     bool                   `protobuf:"varint,2,opt,name=keep_headroom,json=keepHeadroom,proto3" json:"keep_headroom,omitempty"`
+	KeepHalfHeadroom bool                   `protobuf:"varint,3,opt,name=keep_half_headroom,json=keepHalfHeadroom,proto3" json:"keep_half_headroom,omitempty"`
+	UseReserve       bool                   `protobuf:"varint,4,opt,name=use_reserve,json=useReserve,proto3" json:"use_reserve,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *PutBlock) Reset() {
@@ -307,6 +311,20 @@ func (x *PutBlock) GetCertificate() *Certificate {
 func (x *PutBlock) GetKeepHeadroom() bool {
 	if x != nil {
 		return x.KeepHeadroom
+	}
+	return false
+}
+
+func (x *PutBlock) GetKeepHalfHeadroom() bool {
+	if x != nil {
+		return x.KeepHalfHeadroom
+	}
+	return false
+}
+
+func (x *PutBlock) GetUseReserve() bool {
+	if x != nil {
+		return x.UseReserve
 	}
 	return false
 }
@@ -837,10 +855,13 @@ const file_wire_block_proto_rawDesc = "" +
 	"\n" +
 	"\x06REPAIR\x10\x01\x12\t\n" +
 	"\x05SCRUB\x10\x02B\x04\n" +
-	"\x02op\"i\n" +
+	"\x02op\"\xb8\x01\n" +
 	"\bPutBlock\x128\n" +
 	"\vcertificate\x18\x01 \x01(\v2\x16.eggs.wire.CertificateR\vcertificate\x12#\n" +
-	"\rkeep_headroom\x18\x02 \x01(\bR\fkeepHeadroom\"G\n" +
+	"\rkeep_headroom\x18\x02 \x01(\bR\fkeepHeadroom\x12,\n" +
+	"\x12keep_half_headroom\x18\x03 \x01(\bR\x10keepHalfHeadroom\x12\x1f\n" +
+	"\vuse_reserve\x18\x04 \x01(\bR\n" +
+	"useReserve\"G\n" +
 	"\tPutBlocks\x12:\n" +
 	"\fcertificates\x18\x01 \x03(\v2\x16.eggs.wire.CertificateR\fcertificates\"D\n" +
 	"\bPutZeros\x128\n" +

@@ -2374,7 +2374,8 @@ type ScrubStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	OldestNs      int64                  `protobuf:"varint,1,opt,name=oldest_ns,json=oldestNs,proto3" json:"oldest_ns,omitempty"` // every block was verified or written at most so long ago; counted from the disk's first scrub
 	Overdue       bool                   `protobuf:"varint,2,opt,name=overdue,proto3" json:"overdue,omitempty"`
-	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"` // why the last attempt to read the disk or to ask a shard failed; empty after a success
+	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`        // why the last attempt to read the disk or to ask a shard failed; empty after a success
+	Checking      bool                   `protobuf:"varint,4,opt,name=checking,proto3" json:"checking,omitempty"` // it has not compared its blocks with all shards since it was opened; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2428,6 +2429,13 @@ func (x *ScrubStatus) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *ScrubStatus) GetChecking() bool {
+	if x != nil {
+		return x.Checking
+	}
+	return false
 }
 
 // DiskWork has cumulative counters since the node started. A read or write is one system call.
@@ -3134,11 +3142,12 @@ type ReplaceBlocks struct {
 	Disks     []uint64               `protobuf:"fixed64,5,rep,packed,name=disks,proto3" json:"disks,omitempty"`        // a destination for each position; empty: the shard chooses
 	Avoid     []uint64               `protobuf:"fixed64,6,rep,packed,name=avoid,proto3" json:"avoid,omitempty"`        // disks that the shard must not choose
 	// A repair also replaces the blocks that turn out to be bad, and takes other disks if those above fail.
-	Repair        bool `protobuf:"varint,7,opt,name=repair,proto3" json:"repair,omitempty"`
-	Widen         bool `protobuf:"varint,8,opt,name=widen,proto3" json:"widen,omitempty"`                                   // instead of positions: all blocks are replaced, as by WidenSpan
-	KeepHeadroom  bool `protobuf:"varint,9,opt,name=keep_headroom,json=keepHeadroom,proto3" json:"keep_headroom,omitempty"` // as in PutBlock
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Repair           bool `protobuf:"varint,7,opt,name=repair,proto3" json:"repair,omitempty"`
+	Widen            bool `protobuf:"varint,8,opt,name=widen,proto3" json:"widen,omitempty"`                                   // instead of positions: all blocks are replaced, as by WidenSpan
+	KeepHeadroom     bool `protobuf:"varint,9,opt,name=keep_headroom,json=keepHeadroom,proto3" json:"keep_headroom,omitempty"` // as in PutBlock
+	KeepHalfHeadroom bool `protobuf:"varint,10,opt,name=keep_half_headroom,json=keepHalfHeadroom,proto3" json:"keep_half_headroom,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ReplaceBlocks) Reset() {
@@ -3230,6 +3239,13 @@ func (x *ReplaceBlocks) GetWiden() bool {
 func (x *ReplaceBlocks) GetKeepHeadroom() bool {
 	if x != nil {
 		return x.KeepHeadroom
+	}
+	return false
+}
+
+func (x *ReplaceBlocks) GetKeepHalfHeadroom() bool {
+	if x != nil {
+		return x.KeepHalfHeadroom
 	}
 	return false
 }
@@ -4609,11 +4625,12 @@ const file_wire_node_proto_rawDesc = "" +
 	"\n" +
 	"corrupting\x18\x19 \x01(\bR\n" +
 	"corrupting\x12\x17\n" +
-	"\acall_ns\x18\x1a \x01(\x03R\x06callNs\"Z\n" +
+	"\acall_ns\x18\x1a \x01(\x03R\x06callNs\"v\n" +
 	"\vScrubStatus\x12\x1b\n" +
 	"\toldest_ns\x18\x01 \x01(\x03R\boldestNs\x12\x18\n" +
 	"\aoverdue\x18\x02 \x01(\bR\aoverdue\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"\xc2\x01\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12\x1a\n" +
+	"\bchecking\x18\x04 \x01(\bR\bchecking\"\xc2\x01\n" +
 	"\bDiskWork\x12\x14\n" +
 	"\x05reads\x18\x01 \x01(\x04R\x05reads\x12+\n" +
 	"\x11read_microseconds\x18\x02 \x01(\x04R\x10readMicroseconds\x12\x16\n" +
@@ -4666,7 +4683,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\fAddDiskReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12)\n" +
 	"\x04disk\x18\x02 \x01(\v2\x15.eggs.wire.DiskStatusR\x04disk\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xea\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x98\x02\n" +
 	"\rReplaceBlocks\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x10\n" +
@@ -4676,7 +4693,9 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05avoid\x18\x06 \x03(\x06R\x05avoid\x12\x16\n" +
 	"\x06repair\x18\a \x01(\bR\x06repair\x12\x14\n" +
 	"\x05widen\x18\b \x01(\bR\x05widen\x12#\n" +
-	"\rkeep_headroom\x18\t \x01(\bR\fkeepHeadroom\"n\n" +
+	"\rkeep_headroom\x18\t \x01(\bR\fkeepHeadroom\x12,\n" +
+	"\x12keep_half_headroom\x18\n" +
+	" \x01(\bR\x10keepHalfHeadroom\"n\n" +
 	"\x12ReplaceBlocksReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x1e\n" +
 	"\n" +

@@ -2792,6 +2792,7 @@ type InitiateSpan struct {
 	Disks []uint64 `protobuf:"fixed64,20,rep,packed,name=disks,proto3" json:"disks,omitempty"`
 	// labels: for each block, the label of its certificate. Only for operators. Since version 13.
 	Labels        [][]byte `protobuf:"bytes,21,rep,name=labels,proto3" json:"labels,omitempty"`
+	AnyFreeSpace  bool     `protobuf:"varint,22,opt,name=any_free_space,json=anyFreeSpace,proto3" json:"any_free_space,omitempty"` // full disks may be chosen, too: see PutBlock.use_reserve. An older leader ignores it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2971,6 +2972,13 @@ func (x *InitiateSpan) GetLabels() [][]byte {
 		return x.Labels
 	}
 	return nil
+}
+
+func (x *InitiateSpan) GetAnyFreeSpace() bool {
+	if x != nil {
+		return x.AnyFreeSpace
+	}
+	return false
 }
 
 type SpanInitiated struct {
@@ -14906,7 +14914,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x10\n" +
-	"\x03crc\x18\x05 \x01(\aR\x03crc\"\x80\x04\n" +
+	"\x03crc\x18\x05 \x01(\aR\x03crc\"\xa6\x04\n" +
 	"\fInitiateSpan\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
@@ -14932,7 +14940,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"by_default\x18\x13 \x01(\bR\tbyDefault\x12\x14\n" +
 	"\x05disks\x18\x14 \x03(\x06R\x05disks\x12\x16\n" +
-	"\x06labels\x18\x15 \x03(\fR\x06labels\"K\n" +
+	"\x06labels\x18\x15 \x03(\fR\x06labels\x12$\n" +
+	"\x0eany_free_space\x18\x16 \x01(\bR\fanyFreeSpace\"K\n" +
 	"\rSpanInitiated\x12:\n" +
 	"\fcertificates\x18\x01 \x03(\v2\x16.eggs.wire.CertificateR\fcertificates\"{\n" +
 	"\vCertifySpan\x12\x12\n" +

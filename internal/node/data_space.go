@@ -3,16 +3,24 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )
 
 // noDataSpace is the operation of the error that data directories are full. Disks for blocks have others.
 const noDataSpace = "node.Room"
+
+// needsDataSpace reports whether a request lets the metadata grow. The scratch file of a repair lasts only minutes.
+func needsDataSpace(ctx context.Context, r *wire.ShardRequest) bool {
+	isScratch := func(v *wire.Verb) bool { return len(v.GetInitiateSpan().GetLabels()) > 0 }
+	return verbs.Grows(r) && (wire.Guarded(ctx) || !slices.ContainsFunc(r.Verbs, isScratch))
+}
 
 // refuseWithoutSpace fails with Kind NoSpace when a request needs space and a majority of the group's replicas is
 // short of it. A minority does not stop the group.

@@ -180,7 +180,7 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 		if err != nil {
 			return nil, err
 		}
-		if err := n.refuseWithoutSpace(eggs.GroupID(r.Shard), verbs.Grows(r)); err != nil {
+		if err := n.refuseWithoutSpace(eggs.GroupID(r.Shard), needsDataSpace(ctx, r)); err != nil {
 			return answered(s.Reject(ctx, r, err))
 		}
 		return answered(s.Do(ctx, r))

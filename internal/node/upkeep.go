@@ -67,6 +67,11 @@ func (n *Node) openRepair() error {
 	n.repair.worker = worker
 	n.repair.scheduler = repair.NewScheduler(n.client, shards, dispatcher, repair.SchedulerConfig{
 		Facts: n.router.Facts, Held: n.isHeld, Logger: n.log, Event: n.events.add,
+		Collect: func(ctx context.Context, s eggs.ShardID) {
+			if g := n.tasks.collector.Load(); g != nil {
+				g.CollectFiles(ctx, s)
+			}
+		},
 	})
 	return nil
 }

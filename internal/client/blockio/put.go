@@ -14,18 +14,29 @@ import (
 	"eggsfs/wire"
 )
 
+// Space says how full a put may leave its disk: see wire.PutBlock.
+type Space uint8
+
+// The kinds of space.
+const (
+	FreeSpace Space = iota
+	KeepHeadroom
+	KeepHalfHeadroom
+	UseReserve
+)
+
 // Put writes one block and returns the proof that it is durable. pages holds the checksums of its pages. A small block
-// may share its request with concurrent puts to the same disk. For keepHeadroom see wire.PutBlock.
+// may share its request with concurrent puts to the same disk.
 func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
-	cells [][]byte, keepHeadroom bool,
+	cells [][]byte, space Space,
 ) (proof *wire.Proof, err error) {
 	if OnlyZeros(pages, cells) {
 		if proof, err := c.putZeros(ctx, cert); eggs.KindOf(err) != eggs.Unsupported {
 			return proof, err
 		}
 	}
-	p := &blockPut{ctx: ctx, cert: cert, pages: pages, cells: cells, keepHeadroom: keepHeadroom}
-	if PriorityOf(ctx) == wire.BlockRequest_CLIENT && c.JoinsPuts(cert.Size) && !keepHeadroom {
+	p := &blockPut{ctx: ctx, cert: cert, pages: pages, cells: cells, space: space}
+	if PriorityOf(ctx) == wire.BlockRequest_CLIENT && c.JoinsPuts(cert.Size) && space == FreeSpace {
 		proof, err = c.putQueued(p)
 	} else {
 		proof, err = c.putAlone(ctx, p, func() {})
@@ -43,7 +54,10 @@ func (c *Client) putAlone(ctx context.Context, p *blockPut, tried func()) (proof
 	r := diskRequest{op: "PutBlock", disk: diskOf(p.cert), kind: flow.Write, bytes: p.cert.Size}
 	err = c.onDisk(ctx, r, func(b *blockConn) (bool, error) {
 		defer tried()
-		put := &wire.PutBlock{Certificate: p.cert, KeepHeadroom: p.keepHeadroom}
+		put := &wire.PutBlock{
+			Certificate: p.cert, KeepHeadroom: p.space == KeepHeadroom,
+			KeepHalfHeadroom: p.space == KeepHalfHeadroom, UseReserve: p.space == UseReserve,
+		}
 		head, err := b.beginPut(put, c.priority(p.ctx))
 		if err != nil {
 			return false, err

@@ -31,7 +31,7 @@ type blockPut struct {
 	pages []byte // checksums
 	cells [][]byte
 
-	keepHeadroom bool
+	space Space
 
 	alone   bool          // it must not share a request
 	turn    chan struct{} // closed when it has a request

@@ -112,7 +112,7 @@ func (r *putRig) start(ctx context.Context, from, last uint64, pages int) {
 		r.wg.Go(func() {
 			fill := func(n int) []byte { return bytes.Repeat([]byte{byte(block)}, n) }
 			cert := &wire.Certificate{Disk: 1, Block: block, Size: uint32(pages * eggs.PageSize)}
-			_, err := r.c.Put(ctx, cert, fill(4*pages), [][]byte{fill(int(cert.Size))}, false)
+			_, err := r.c.Put(ctx, cert, fill(4*pages), [][]byte{fill(int(cert.Size))}, FreeSpace)
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.errs[block] = err

@@ -17,6 +17,7 @@ const (
 	CodeVolumeNearLimit = "volume-near-limit"
 	CodeDisksFillUp     = "disks-fill-up"
 	CodeDiskSlow        = "disk-slow"
+	CodeFlapping        = "flapping"
 	CodeRequestsFail    = "requests-fail"
 	CodeMirrorAbandoned = "mirror-abandoned"
 	CodeStoreCopyStale  = "store-copy-stale"
@@ -27,7 +28,7 @@ const (
 
 // WarningCodes lists the codes of all warnings.
 var WarningCodes = []string{
-	CodeLowSpace, CodeVolumeNearLimit, CodeNoBackups, CodeDisksFillUp, CodeDiskSlow, CodeRequestsFail,
+	CodeLowSpace, CodeVolumeNearLimit, CodeNoBackups, CodeDisksFillUp, CodeDiskSlow, CodeFlapping, CodeRequestsFail,
 	CodeMirrorAbandoned, CodeStoreCopyStale, CodeFsckIncomplete, CodeLeakedBlocks, CodeGCFailing,
 }
 

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -94,8 +95,41 @@ func (e *diagnosis) lowSpace() {
 		} else if parity, short := e.soonTooFewDisks(c.Class, classes); short && roomy < len(c.Fills) {
 			e.warn(key, action, fmt.Sprintf("%d of the %d %s are at least %d %% full, and %s needs %d with free space",
 				len(c.Fills)-roomy, len(c.Fills), c.Name, LowSpacePercent, parity, parity.Blocks()))
+		} else if node, short := e.lacksSpaceToRebuild(c.Class); short {
+			e.warn(key, action, fmt.Sprintf("the %s are %d %% full, which leaves too little space to rebuild the "+
+				"blocks of node %s if it is lost", c.Name, fill, display.ShortID(node)))
 		}
 	}
+}
+
+// lacksSpaceToRebuild returns the node with most bytes of a class, and whether repair would run out of space without
+// it. If the other nodes are too few to spread a span, only its first parity block counts. If they have too few disks
+// for that, no free space would help.
+func (e *diagnosis) lacksSpaceToRebuild(class uint32) (node uint64, short bool) {
+	const headroomShare = 10 // see package blockd: a small headroom means that other data fills the file system
+	used := map[uint64]uint64{}
+	for _, d := range e.served {
+		if d.Class == class {
+			used[d.Node] += min(d.Capacity-min(d.Free, d.Capacity), headroomShare*d.Headroom)
+		}
+	}
+	policy := e.spanPolicy()
+	if len(used) < 3 || len(policy) == 0 {
+		return 0, false
+	}
+	node = slices.MaxFunc(slices.Sorted(maps.Keys(used)), func(a, b uint64) int { return cmp.Compare(used[a], used[b]) })
+	parity := policy[len(policy)-1].Parity
+	need, parts := used[node], uint64(1)
+	if (len(used)-1)*int(parity.P) < parity.Blocks() {
+		need, parts = need/uint64(max(parity.P, 1)), 2
+	}
+	disks, spare := 0, uint64(0)
+	for _, d := range e.served {
+		if d.Class == class && d.Node != node {
+			disks, spare = disks+1, spare+d.Free-min(d.Free, d.Headroom/parts)
+		}
+	}
+	return node, disks > int(parity.D) && spare < need
 }
 
 // soonTooFewDisks returns a layout that may use a class, and needs disks that are nearly full. With disks of different

@@ -1,6 +1,9 @@
 package private
 
-import "eggsfs/wire"
+import (
+	"eggsfs/internal/client/blockio"
+	"eggsfs/wire"
+)
 
 // Hidden adds private options to an argument of the public API, which embeds it under an unexported name.
 type Hidden[T any] struct{ value T }
@@ -45,7 +48,7 @@ type SetAttr struct {
 
 // Replace are the private options of a client.BlockSpan whose blocks are replaced.
 type Replace struct {
-	KeepHeadroom bool // the new blocks yield space to writers: see wire.PutBlock
+	Space blockio.Space // that the new blocks may take
 }
 
 // Cut is the private part of a client.Snapshot.

@@ -26,7 +26,7 @@
 //
 // # Space
 //
-// Rebuilding leaves each disk's headroom to writers, except for the first parity block of a span that has none left
+// Rebuilding leaves each disk's headroom to writers, and half of it for the first parity block of a span without any
 // (rebuild_space.go). The scheduler judges by the cluster map, so that it reads no span in vain. That map lags, so the
 // disk checks again. Spans without a place are counted for the status (rebuild_waiting.go).
 //

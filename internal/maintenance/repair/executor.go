@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/wire"
 )
 
@@ -27,7 +28,7 @@ type replacement struct {
 	dead   int           // how many of at are damaged or on absent or retired disks
 	widen  bool          // instead of the above: rewrite the span at the width of its policy
 
-	keepHeadroom bool // a disk must refuse a block rather than use its headroom
+	space blockio.Space // that the new blocks may take
 }
 
 // outcome is the result of a replacement.
@@ -57,7 +58,7 @@ func (r replacement) request(s *client.BlockSpan) *wire.ReplaceBlocks {
 	return &wire.ReplaceBlocks{
 		File: uint64(s.File), Offset: uint64(s.Offset), Old: s.BlockIDs(), Positions: convert[uint32](r.at),
 		Disks: convert[uint64](r.to), Avoid: convert[uint64](r.avoided()), Repair: r.repair, Widen: r.widen,
-		KeepHeadroom: r.keepHeadroom,
+		KeepHeadroom: r.space == blockio.KeepHeadroom, KeepHalfHeadroom: r.space == blockio.KeepHalfHeadroom,
 	}
 }
 
@@ -70,9 +71,15 @@ func parseReplacement(q *wire.ReplaceBlocks) (replacement, error) {
 	if !valid {
 		return replacement{}, eggs.E("repair.Serve", eggs.Invalid, "the positions and disks do not fit the span")
 	}
+	space := blockio.FreeSpace
+	if q.KeepHeadroom {
+		space = blockio.KeepHeadroom
+	} else if q.KeepHalfHeadroom {
+		space = blockio.KeepHalfHeadroom
+	}
 	return replacement{
 		at: convert[int](q.Positions), to: convert[eggs.DiskID](q.Disks), avoid: convert[eggs.DiskID](q.Avoid),
-		repair: q.Repair, widen: q.Widen, keepHeadroom: q.KeepHeadroom,
+		repair: q.Repair, widen: q.Widen, space: space,
 	}, nil
 }
 

@@ -7,13 +7,13 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
 
-// maxAvoid is how many disks are refused at most when a block is moved. A shard takes 1024, including the
-// span's own disks and those that fail.
-const maxAvoid = 950
+// maxAvoid is how many disks are refused at most when a block is moved.
+const maxAvoid = blockswap.MaxAvoid
 
 // Placement judges where the blocks of spans are, by one cluster map.
 type Placement struct {
@@ -98,9 +98,20 @@ func FewestPerDomain(diskCounts map[string]int, need int) int {
 }
 
 // Widens reports whether a span is narrower than its policy asks for and there are disks to make it as wide.
+// Its own disks need no free space, since they get back what they take from their reserve.
 func (p *Placement) Widens(s *client.BlockSpan) bool {
 	n := s.Want.Blocks()
-	return n > s.Parity.Blocks() && p.table.Places(n, n, uint32(s.WideBlockSize()), s.Class()) == n
+	if n <= s.Parity.Blocks() {
+		return false
+	}
+	size := uint32(s.WideBlockSize())
+	places := p.table.Places(n, n, size, s.Class())
+	for _, id := range spanOf(s).Disks {
+		if d := p.table.Disk(id); p.table.Alive(id) && d.Writable && d.Free < uint64(size) {
+			places++
+		}
+	}
+	return places >= n
 }
 
 // move is a block that is to leave a failure domain or a node that holds too many.

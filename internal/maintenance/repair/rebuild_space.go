@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/wire"
 )
 
@@ -13,6 +14,9 @@ const blockOverhead = 128 << 10
 
 // spare returns the bytes that repair may use on a disk without taking the writers' headroom.
 func spare(d *wire.RouteDisk) uint64 { return d.Free - min(d.Free, d.Headroom+blockOverhead) }
+
+// urgentSpare is spare for the first parity block of a span that has none left. It leaves half of the headroom.
+func urgentSpare(d *wire.RouteDisk) uint64 { return d.Free - min(d.Free, d.Headroom/2) }
 
 // spaceIndex sums up the space of the disks that can take blocks.
 type spaceIndex struct {
@@ -50,7 +54,7 @@ type spanNeed struct {
 }
 
 // fit returns the part of a span's repair for which there is space now, which may be empty. Only the first parity
-// block of a span that has none left may take the headroom.
+// block of a span that has none left may take headroom.
 func (p *Placement) fit(s *client.BlockSpan, need spanNeed) replacement {
 	all := slices.Concat(need.damaged, need.dead, need.draining)
 	places := p.places(s, len(all), spare)
@@ -59,18 +63,23 @@ func (p *Placement) fit(s *client.BlockSpan, need spanNeed) replacement {
 	case len(need.damaged) > 0 && (len(all) == len(need.damaged) || places < len(all)):
 		r.at = need.damaged
 	case need.noParity && len(need.dead) > 0 && (len(all) == 1 || places < len(all) || p.scarce(s, need)):
-		r.at = all[:p.places(s, 1, (*wire.RouteDisk).GetFree)]
+		r.at = all[:p.places(s, 1, urgentSpare)]
+		r.space = blockio.KeepHalfHeadroom
 	case need.absent && !need.noParity && p.lacksDomain(s) && p.scarce(s, need):
 		// Every span has lost its parity. Other leaders may be behind, and would have to take the headroom.
 	default:
 		r.at = slices.Sorted(slices.Values(all[:places]))
-		r.keepHeadroom = true
+		r.space = blockio.KeepHeadroom
 	}
-	if len(r.at) == 0 || places < len(r.at) {
+	usable := spare
+	switch {
+	case len(r.at) == 0, places < len(r.at) && r.space == blockio.FreeSpace:
 		return r
+	case places < len(r.at):
+		usable = urgentSpare
 	}
 	for _, d := range p.space.tight {
-		if spare(d) < uint64(s.BlockSize()) {
+		if usable(d) < uint64(s.BlockSize()) {
 			r.avoid = append(r.avoid, eggs.DiskID(d.Id))
 		}
 	}

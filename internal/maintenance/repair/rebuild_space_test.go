@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -33,9 +34,9 @@ func TestFitLeavesHeadroom(t *testing.T) {
 	}{
 		{"with ample space all blocks are rebuilt together", []uint64{80, 80}, two, []int{1, 4}, true, nil},
 		{"with scarce space each span first gets one", []uint64{25, 25}, two, []int{1}, false, nil},
-		{"the first parity block takes the headroom", []uint64{1, 1}, two, []int{1}, false, nil},
-		{"but prefers other space", []uint64{1, 12}, two, []int{1}, false, []eggs.DiskID{7}},
-		{"and waits for full disks", []uint64{0, 0}, two, nil, false, nil},
+		{"the first parity block takes half of the headroom", []uint64{5, 6}, two, []int{1}, false, []eggs.DiskID{7}},
+		{"but prefers other space", []uint64{6, 12}, two, []int{1}, false, []eggs.DiskID{7}},
+		{"and leaves the other half", []uint64{5, 5}, two, nil, false, nil},
 		{"the second one waits", []uint64{10, 10}, one, nil, true, nil},
 		{"until a disk has more", []uint64{10, 12}, one, []int{1}, true, []eggs.DiskID{7}},
 		{"with a domain away it leaves space for the first ones of others", []uint64{25, 25}, away, nil, false, nil},
@@ -50,8 +51,14 @@ func TestFitLeavesHeadroom(t *testing.T) {
 				Id: uint64(7 + i), Node: 1, Writable: true, Capacity: 100 * block, Free: free * block, Headroom: 10 * block,
 			})
 		}
+		want := blockio.FreeSpace
+		if tc.keep {
+			want = blockio.KeepHeadroom
+		} else if tc.need.noParity {
+			want = blockio.KeepHalfHeadroom
+		}
 		got := NewPlacement(routes).fit(spans[0], tc.need)
-		if !slices.Equal(got.at, tc.at) || got.keepHeadroom != tc.keep || !slices.Equal(got.avoid, tc.avoid) {
+		if !slices.Equal(got.at, tc.at) || got.space != want || !slices.Equal(got.avoid, tc.avoid) {
 			t.Errorf("%s: %+v", tc.name, got)
 		}
 	}

@@ -73,6 +73,8 @@ type SchedulerConfig struct {
 	Seed        uint64                   // of rebalancing's choices; default: a random one, so that nodes differ
 	Logger      *slog.Logger             // default: discard
 	Event       func(level, text string) // what an operator should know; default: none
+
+	Collect func(context.Context, eggs.ShardID) // erases a shard's replaced blocks now; may be nil
 }
 
 // Scheduler finds the spans that need new blocks, and hands them to an Executor in the order of their urgency. It

@@ -52,6 +52,7 @@ type shapeWalker struct {
 type shapePass struct {
 	pause   backoff.Pause
 	open    int  // disks at the last pass
+	usable  int  // of these, those with free space
 	crowded bool // files were at risk at the last poll of a pause
 
 	closedPause backoff.Pause
@@ -68,6 +69,12 @@ func spreadsBetter(t *placement.Table, s safety.Shape) bool {
 func widens(t *placement.Table, s safety.Shape) bool {
 	n := s.Want()
 	return n > 0 && t.Places(n, n, shapeBlockSize, s.Class()) == n
+}
+
+// mayWiden is widens with the full disks, which can take a block of the spans that they hold.
+func mayWiden(t *placement.Table, s safety.Shape) bool {
+	n := s.Want()
+	return n > 0 && t.Places(n, n, 0, s.Class()) == n
 }
 
 // poll does what is due in the shards that this node leads.
@@ -139,12 +146,12 @@ func (w *shapeWalker) pollOpen(ctx context.Context, id eggs.ShardID, p *shapePas
 	if !p.pause.Over(time.Now()) {
 		crowded := w.sched.shards.Risks(id)&safety.Crowded != 0
 		closed := crowded && !p.crowded // a file that was open at the last pass
-		if p.crowded = crowded; !closed && len(w.table.Open()) <= p.open {
+		if p.crowded = crowded; !closed && len(w.table.Open()) <= p.open && len(w.usable) <= p.usable {
 			return
 		}
 		p.pause = backoff.Pause{}
 	}
-	p.open = len(w.table.Open())
+	p.open, p.usable = len(w.table.Open()), len(w.usable)
 	got, local, err := w.sched.shapes(ctx, id)
 	var done walked
 	if err == nil {

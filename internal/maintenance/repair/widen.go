@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"eggsfs/client"
@@ -12,6 +13,10 @@ import (
 // widenTries is how often a span is read again that others change.
 const widenTries = 3
 
+// tightBlocks is the free space of a disk, in blocks, below which widening does not leave old blocks to the collector's
+// next round. It covers what a disk takes while the cluster map lags.
+const tightBlocks = 64
+
 // widener finds spans that are narrower than their policy asks for, since there were too few disks when they were
 // written, and rewrites them at that width when there are enough. Repair goes first. Nothing is persisted: shards
 // have an index of such spans.
@@ -19,13 +24,14 @@ type widener struct {
 	sched    *Scheduler
 	index    *shapeWalker
 	scan     *narrowScanner // for a cluster without that index
+	tight    chan struct{}  // holds a token while a span is widened on nearly full disks
 	widened  atomic.Uint64  // spans
 	notified uint64         // of them, those that an event has reported
 }
 
 func newWidener(sc *Scheduler) *widener {
-	w := &widener{sched: sc}
-	w.index = &shapeWalker{sched: sc, what: "widened", improves: widens, span: w.span}
+	w := &widener{sched: sc, tight: make(chan struct{}, 1)}
+	w.index = &shapeWalker{sched: sc, what: "widened", improves: mayWiden, span: w.span}
 	w.scan = &narrowScanner{sched: sc, span: w.span, shards: make(map[eggs.ShardID]*widenPass)}
 	return w
 }
@@ -53,7 +59,7 @@ func (w *widener) span(ctx context.Context, b *client.BlockSpan) error {
 		if err := w.sched.awaitRepair(ctx); err != nil {
 			return err
 		}
-		err := w.sched.replace(ctx, b, replacement{widen: true})
+		err := w.replace(ctx, b)
 		if err == nil {
 			w.widened.Add(1)
 		}
@@ -65,4 +71,17 @@ func (w *widener) span(ctx context.Context, b *client.BlockSpan) error {
 		}
 	}
 	return nil
+}
+
+// replace widens a span. On nearly full disks it takes one at a time, and has its old blocks erased at once. Otherwise
+// widening would keep these disks full, and new files would be narrow again.
+func (w *widener) replace(ctx context.Context, b *client.BlockSpan) error {
+	table := NewPlacement(w.sched.c.Routes()).Table()
+	isTight := func(d eggs.DiskID) bool { return table.Disk(d).GetFree() < tightBlocks*uint64(b.WideBlockSize()) }
+	if w.sched.cfg.Collect != nil && slices.ContainsFunc(spanOf(b).Disks, isTight) {
+		w.tight <- struct{}{}
+		defer func() { <-w.tight }()
+		defer w.sched.cfg.Collect(ctx, b.File.Shard())
+	}
+	return w.sched.replace(ctx, b, replacement{widen: true})
 }

@@ -177,7 +177,7 @@ type placing interface {
 // put writes blocks, and swaps them into their span.
 func (w *Worker) put(ctx context.Context, s *client.BlockSpan, r replacement, blocks map[int][]byte) error {
 	avoid := r.avoided()
-	private.Options(s).KeepHeadroom = r.keepHeadroom
+	private.Options(s).Space = r.space
 	if c, ok := w.c.(placing); ok && len(r.to) > 0 && len(r.to) == len(blocks) {
 		err := c.ReplaceBlocksOn(ctx, s, blocks, r.to)
 		kind := eggs.KindOf(err)
@@ -193,7 +193,7 @@ func (w *Worker) put(ctx context.Context, s *client.BlockSpan, r replacement, bl
 		avoid = append(avoid, eggs.DiskID(s.Blocks[i].Disk))
 	}
 	err := w.c.ReplaceBlocks(ctx, s, blocks, avoid)
-	if eggs.KindOf(err) == eggs.NoSpace && (!r.keepHeadroom || len(blocks) > len(r.at)) {
+	if eggs.KindOf(err) == eggs.NoSpace && (r.space == blockio.FreeSpace || len(blocks) > len(r.at)) {
 		err = w.c.ReplaceBlocks(ctx, s, blocks, nil)
 	}
 	return err

@@ -21,6 +21,8 @@ const (
 	scratchLife = 5 * time.Minute
 	// renewEvery is how often that lifetime is restarted while blocks are written. Several renewals in a row may fail.
 	renewEvery = scratchLife / 5
+	// MaxAvoid bounds Swap.Avoid. A shard takes 1024 disks, including the span's own and those that fail.
+	MaxAvoid = 950
 	// retries is how often other disks are requested after a failed write.
 	retries = 4
 )
