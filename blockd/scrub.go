@@ -46,7 +46,7 @@ func (s *Server) scrub(ctx context.Context, d *service) {
 	}
 	scrubber := scrub.New(scrub.Config{
 		ID: d.id, Disk: scrubbed{d, s}, Queue: d.queue, Shards: c.Shards, Logger: s.log,
-		NodeRate: c.Rate, TestPause: c.TestPause,
+		NodeRate: c.Rate, TestPause: c.TestPause, Check: !d.diskDir.IsNew(),
 	})
 	d.scrubber.Store(scrubber)
 	if c.Start != nil {

@@ -4,18 +4,20 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // lifecycle has the goroutines and the open parts of a node, and ends them.
 type lifecycle struct {
-	started time.Time
-	ctx     context.Context // ends when the node begins to close
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
-	closers []func()
-	closing sync.Once
-	failed  chan error // holds why this node must stop
+	started   time.Time
+	ctx       context.Context // ends when the node begins to close
+	cancel    context.CancelFunc
+	wg        sync.WaitGroup
+	closers   []func()
+	closing   sync.Once
+	failed    chan error // holds why this node must stop
+	hasFailed atomic.Bool
 }
 
 // background runs f until the node closes.
@@ -30,6 +32,7 @@ func (l *lifecycle) onClose(f func()) { l.closers = append(l.closers, f) }
 func (l *lifecycle) Failed() <-chan error { return l.failed }
 
 func (l *lifecycle) fail(err error) {
+	l.hasFailed.Store(true)
 	select {
 	case l.failed <- err:
 	default: // one reason is enough

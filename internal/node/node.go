@@ -171,6 +171,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	n.background(n.logWaiting)
 	n.background(n.reportDisks)
 	n.background(n.watchMinutes)
+	n.background(n.watchOutages)
 	n.background(n.watchLinks)
 	n.background(n.recheckDamage)
 	return n, nil

@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/model/load"
+	"eggsfs/internal/node/outages"
 	"eggsfs/wire"
 )
 
@@ -24,6 +25,7 @@ type stats struct {
 	commits  commitStats // of entries that this node proposed
 	minutes  minutes
 	calls    callTimes
+	outages  outages.Record
 	clients  atomic.Int64 // that follow the routes here
 
 	loads    load.Store // as the clients report them

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"eggsfs/blockd"
@@ -42,6 +43,16 @@ func lossProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
 		all = append(all, p)
 	}
 	return all
+}
+
+// checkNotes says that disks are being checked.
+func checkNotes(me string, disks []*wire.DiskStatus) []string {
+	checking := slices.DeleteFunc(slices.Clone(disks), func(d *wire.DiskStatus) bool { return !d.Scrub.GetChecking() })
+	if len(checking) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("node %s is checking %s for blocks that were lost while not in service; "+
+		"the health does not count those yet", me, display.Count(len(checking), "disk"))}
 }
 
 // scrubProblems reports the disks whose scrub is overdue. Those of a node mostly share the cause, so it is one problem.

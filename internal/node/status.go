@@ -108,10 +108,11 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 	st.Lineage, st.Backup, st.Snapshots = id.Lineage.Message(), n.backupStatus(), n.snapshotSummary()
 	st.Mirrors = abridgeMirrors(n.mirrorSummary())
 	st.Problems, st.DataStalled = n.problems(st), n.replicas.stalled()
-	st.Warnings = n.warnings(st)
+	st.Warnings = append(n.warnings(st), n.stats.outages.Warnings(st, n.clock.Now())...)
 	st.Left = n.repair.scheduler.Left()
 	st.Check = id.Check
 	st.Notes = dataNotes(n.id.String()[:8], n.cfg.Data, n.replicas.host.LogHealth())
+	st.Notes = append(st.Notes, checkNotes(n.id.String()[:8], st.Disks)...)
 	return st
 }
 

@@ -52,6 +52,7 @@ type Dir struct {
 	temps    atomic.Uint64
 
 	writeErr error // see WriteError
+	isNew    bool
 
 	reads, writes callTracker
 	counters      deviceCounters
@@ -109,6 +110,7 @@ func (f *Dir) open(o Options) error {
 	id, err := f.readIdentity()
 	switch {
 	case errors.Is(err, eggs.NotExist):
+		f.isNew = true
 		f.identity, err = f.format(o)
 		return err
 	case err != nil:

@@ -136,3 +136,6 @@ func (id Identity) mustBe(o Options) error {
 	}
 	return nil
 }
+
+// IsNew reports whether Open has formatted the disk.
+func (f *Dir) IsNew() bool { return f.isNew }

@@ -65,6 +65,7 @@ type comparison struct {
 	corrupt map[eggs.BlockID]bool // the shard's blocks of state.Bad
 	due     bool                  // the shard is in state.Due
 	all     bool
+	paced   bool
 
 	next   eggs.BlockID // the shard's next block id when the comparison began
 	absent eggs.BlockID // the lowest block of a transient file that the disk lacks; 0: none
@@ -122,7 +123,9 @@ func (c *comparison) compare(ctx context.Context) (fits bool, err error) {
 		if err == nil && first { // after the answer, whose blocks were written before it
 			held, err = c.list(c.shard)
 			listed, limit = make([]bool, len(held)), eggs.BlockID(page.NextBlock)
-			c.next = limit
+			if c.next = limit; err == nil && c.paced {
+				err = c.pace(ctx, len(held))
+			}
 		}
 		if err != nil {
 			return false, err

@@ -28,6 +28,11 @@
 // reading its blocks. A lost block of a file that is not linked yet can't be marked. So the comparisons are repeated
 // every minute until block leases have ended, and for as long as a shard lists such a block; a restart ends that.
 //
+// # The check
+//
+// A disk that is not new is compared with every shard whenever it is opened, one shard at a time (check.go). A stop
+// before the end makes the next check a full one.
+//
 // # State, version 1
 //
 // One line of JSON (the type state), and one with the CRC32C of that line in 8 hexadecimal digits. It is saved every

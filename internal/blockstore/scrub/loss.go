@@ -47,7 +47,7 @@ func (s *Scrubber) lossLoop(ctx context.Context) {
 			if settle == nil {
 				continue
 			}
-			search = &lossSearch{Scrubber: s, began: time.Now(), watched: map[eggs.ShardID]eggs.BlockID{}}
+			search = s.newSearch(&s.searching)
 			if !search.compareAll(ctx) {
 				return
 			}
@@ -62,9 +62,16 @@ func (s *Scrubber) lossLoop(ctx context.Context) {
 // lossSearch finds the blocks of one loss.
 type lossSearch struct {
 	*Scrubber
-	began time.Time
+	failure *failure
+	paced   bool // no loss is known, so it takes one shard at a time
+	byCount bool // see comparison.run
+	began   time.Time
 	// watched has the shards that may yet link a file with a lost block, and an id above those of their lost blocks.
 	watched map[eggs.ShardID]eggs.BlockID
+}
+
+func (s *Scrubber) newSearch(f *failure) *lossSearch {
+	return &lossSearch{Scrubber: s, failure: f, began: time.Now(), watched: map[eggs.ShardID]eggs.BlockID{}}
 }
 
 // compareAll compares the disk in full with every shard. It returns false if ctx ends before all have succeeded.
@@ -85,14 +92,14 @@ func (l *lossSearch) compareAll(ctx context.Context) bool {
 // block which the disk lacks.
 func (l *lossSearch) compareFully(ctx context.Context, left []eggs.ShardID) (uncertain []eggs.ShardID) {
 	for pause := comparePause; len(left) > 0; pause = min(2*pause, retryPause) {
-		err := l.compareEach(ctx, slices.Clone(left), true, func(c *comparison) {
+		err := l.compareEach(ctx, slices.Clone(left), !l.byCount, func(c *comparison) {
 			l.watched[c.shard] = cmp.Or(l.watched[c.shard], c.next)
 			if c.absent != 0 {
 				uncertain = append(uncertain, c.shard)
 			}
 			left = slices.DeleteFunc(left, func(shard eggs.ShardID) bool { return shard == c.shard })
 		})
-		if l.note(&l.searching, err); err == nil {
+		if l.note(l.failure, err); err == nil {
 			pause = comparePause // a status that has asked a shard before its marks must still see the loss
 		}
 		if !backoff.Sleep(ctx, pause) {
@@ -117,11 +124,13 @@ func (l *lossSearch) followUp(ctx context.Context) {
 func (l *lossSearch) compareEach(ctx context.Context, shards []eggs.ShardID, all bool, done func(*comparison)) error {
 	var mu sync.Mutex
 	var group errgroup.Group
-	group.SetLimit(parallelShards)
+	if group.SetLimit(parallelShards); l.paced {
+		group.SetLimit(1)
+	}
 	for _, shard := range shards {
 		group.Go(func() error {
 			c := l.newComparison(shard)
-			c.all = c.all || all
+			c.all, c.paced = c.all || all, l.paced
 			if err := c.run(ctx); err != nil {
 				return fmt.Errorf("comparing with shard %d: %w", shard, err)
 			}

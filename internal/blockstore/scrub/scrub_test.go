@@ -31,6 +31,7 @@ type world struct {
 	unlisted bool // the disk's list of testShard is damaged
 	lost     bool // the disk knows of a loss
 	writing  []uint64
+	seeks    int64
 	verified int
 	lists    int // of testShard, in full
 	reports  []uint64
@@ -76,7 +77,7 @@ func (w *world) Verify(id eggs.BlockID, _ uint32) error {
 	return nil
 }
 
-func (w *world) Usage() Usage { return Usage{Disks: 2} }
+func (w *world) Usage() Usage { return Usage{Disks: 2, Cost: diskqueue.Cost{Seeks: w.seeks}} }
 
 func (w *world) Losses() func() {
 	w.mu.Lock()

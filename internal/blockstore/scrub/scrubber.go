@@ -60,6 +60,8 @@ type Config struct {
 	Shards Shards
 	Logger *slog.Logger
 
+	Check bool // the disk is not new, so Run begins with a check
+
 	// NodeRate is the bytes/s that all disks of the node read together. 0: each finds its own; negative: no limit.
 	NodeRate int64
 	// TestPause replaces all pauses if it is not 0. Passes then start once in as many as there are shards.
@@ -81,6 +83,8 @@ type Scrubber struct {
 
 	blocks, bytes, bad, passes atomic.Uint64
 
+	checking atomic.Bool
+
 	saving sync.Mutex // held while the state is written
 
 	mu                 sync.Mutex
@@ -89,6 +93,7 @@ type Scrubber struct {
 	dirty              bool
 	reading, comparing failure
 	searching          failure // for lost blocks
+	checkFailure       failure
 }
 
 // failure is the last error of an activity that has not succeeded since some time.
@@ -111,6 +116,7 @@ func New(cfg Config) *Scrubber {
 		s.state = newState()
 	}
 	s.state.rewind()
+	s.checking.Store(cfg.Check)
 	return s
 }
 
@@ -124,8 +130,8 @@ func (s *Scrubber) Status() *wire.ScrubStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	oldest := s.state.oldest()
-	st := &wire.ScrubStatus{OldestNs: int64(oldest), Overdue: oldest > Overdue}
-	for _, f := range []failure{s.comparing, s.reading, s.searching} {
+	st := &wire.ScrubStatus{OldestNs: int64(oldest), Overdue: oldest > Overdue, Checking: s.checking.Load()}
+	for _, f := range []failure{s.comparing, s.reading, s.searching, s.checkFailure} {
 		if f.err != nil {
 			st.Error, st.Overdue = f.err.Error(), st.Overdue || time.Since(f.since) > maxFailing
 		}
@@ -145,9 +151,18 @@ func (s *Scrubber) note(f *failure, err error) {
 
 // Run scrubs pass after pass until ctx ends.
 func (s *Scrubber) Run(ctx context.Context) {
-	defer s.save()
+	stopped := s.setStopped(0)
+	defer func() {
+		if !s.checking.Load() {
+			s.setStopped(now())
+		}
+		s.save()
+	}()
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	if s.cfg.Check {
+		wg.Go(func() { s.check(ctx, stopped) })
+	}
 	wg.Go(func() { s.lossLoop(ctx) })
 	if !s.pause(ctx, retryPause) {
 		return

@@ -32,6 +32,9 @@ type state struct {
 	Cursor   uint64    `json:"cursor"` // this pass has verified all lower positions
 	Next     eggs.Time `json:"next"`   // when the next pass starts
 
+	// Stopped is when a scrubber ended in good order, after its check. It is 0 while one runs.
+	Stopped eggs.Time `json:"stopped,omitempty"`
+
 	Due map[eggs.ShardID]bool `json:"due"` // shards to compare the disk with
 	Bad map[eggs.BlockID]bool `json:"bad"` // blocks that their shards don't know to be bad
 }

@@ -4,6 +4,7 @@
 //	lock               held (flock) while a process uses the directory
 //	node.json          the [Identity]: cluster, node id, addresses, disks, groups, [Damage], the findings of fsck
 //	cluster.key        the cluster's key, made by the first node or copied from --key-from
+//	outages.json       recent crashes: see package outages
 //	raft.log           the shared Raft log of all groups
 //	raft.log.journal/  what was committed to it and is not in it yet
 //	raft.log.archive/  what was truncated from it while a replica lacks it

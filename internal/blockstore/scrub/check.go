@@ -1,0 +1,47 @@
+package scrub
+
+import (
+	"context"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/blockstore/diskqueue"
+)
+
+const (
+	// restartTime is how long a planned restart takes, with the reboot of its machine.
+	restartTime = 15 * time.Minute
+	// fewSeeks is the size of a disk up to which the shards list its blocks within seconds.
+	fewSeeks = 100_000
+	// namesPerSeek is how many names of blocks a directory has in a page.
+	namesPerSeek = 128
+)
+
+// check finds the blocks that the disk has lost while it was not open, as by a crash or a repair of its file system. It
+// reads no content. After a planned restart, a large disk compares its blocks by name only where their number is wrong.
+func (s *Scrubber) check(ctx context.Context, stopped eggs.Time) {
+	search := s.newSearch(&s.checkFailure)
+	search.paced = true
+	search.byCount = since(stopped).Abs() < restartTime && s.cfg.Disk.Usage().Cost.Seeks > fewSeeks
+	if search.compareAll(ctx) {
+		s.checking.Store(false)
+	}
+}
+
+// pace follows the listing of so many blocks. On a hard disk it yields to clients, and shares the rate of repair.
+func (s *Scrubber) pace(ctx context.Context, blocks int) error {
+	if blocks == 0 {
+		return nil
+	}
+	return s.cfg.Queue.Wait(ctx, diskqueue.Repair, diskqueue.Cost{Seeks: int64(1 + blocks/namesPerSeek)})
+}
+
+// setStopped replaces state.Stopped on the disk, and returns its previous value.
+func (s *Scrubber) setStopped(at eggs.Time) (was eggs.Time) {
+	s.mu.Lock()
+	was, s.state.Stopped = s.state.Stopped, at
+	s.dirty = s.dirty || was != at
+	s.mu.Unlock()
+	s.save()
+	return was
+}

@@ -1,0 +1,69 @@
+package scrub
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"eggsfs/internal/blockstore/diskqueue"
+)
+
+// TestCheck: a disk that returned without some blocks was trusted until its next pass. Only a large one after a planned
+// restart relies on counts, in which garbage can hide a loss.
+func TestCheck(t *testing.T) {
+	const large = 2 * fewSeeks
+	for name, c := range map[string]struct {
+		seeks                   int64
+		away                    time.Duration
+		crashed, garbage, found bool
+	}{
+		"restart":             {seeks: large, found: true},
+		"restart with a leak": {seeks: large, garbage: true},
+		"small disk":          {garbage: true, found: true},
+		"crash":               {seeks: large, crashed: true, garbage: true, found: true},
+		"long absence":        {seeks: large, away: time.Hour, garbage: true, found: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(3)
+			w.seeks = c.seeks
+			cfg := Config{Disk: w, Shards: w, Queue: diskqueue.New(), Check: true}
+			w.run(time.Hour, -1)
+			_, stop := start(cfg)
+			time.Sleep(time.Minute / 2)
+			synctest.Wait()
+			running := w.saved
+			if stop(); c.crashed {
+				w.saved = running
+			}
+			time.Sleep(c.away)
+			if delete(w.intact, block(1)); c.garbage {
+				delete(w.linked, block(2))
+			}
+			w.verified, w.down = 0, true
+			s, stop := start(cfg)
+			if time.Sleep(5 * time.Second); !s.Status().Checking {
+				t.Errorf("%s: the check has ended without a shard", name)
+			}
+			w.change(func() { w.down = false })
+			time.Sleep(time.Minute / 2)
+			if stop(); w.linked[block(1)] != c.found || w.verified > 0 || s.Status().Checking {
+				t.Errorf("%s: found %t after reading %d blocks; %v", name, w.linked[block(1)], w.verified, s.Status())
+			}
+		})
+	}
+}
+
+// TestCheckIsPaced: the listing of a hard disk takes its time from repair's share.
+func TestCheckIsPaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, queue := newWorld(100*namesPerSeek), diskqueue.New()
+		queue.SetRate(diskqueue.Repair, diskqueue.Rate{Bytes: diskqueue.SeekBytes, Spinning: true})
+		began := time.Now()
+		for range 2 {
+			New(Config{Disk: w, Shards: w, Queue: queue}).check(t.Context(), 0)
+		}
+		if took := time.Since(began); took < 90*time.Second {
+			t.Errorf("two listings of 100 pages took %v at a seek a second", took)
+		}
+	})
+}
