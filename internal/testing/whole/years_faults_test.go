@@ -2,7 +2,9 @@ package whole
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -10,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/membership"
@@ -31,6 +34,10 @@ var incidents = []incident{
 	{"disk-corrupts", func(y *years) { y.diskIncident(y.diskCorrupts) }},
 	{"shutdown", (*years).shutdownWithLateNode},
 	{"wrong-clock", (*years).shutdownWithWrongClock},
+	{"fills-during-outage", (*years).fillDuringOutage},
+	{"disk-read-only", (*years).diskTurnsReadOnly},
+	{"disk-loses-blocks", (*years).diskLosesBlocks},
+	{"flapping", func(y *years) { pick(y.model, []func(){y.diskFlaps, y.nodeFlaps})() }},
 }
 
 // incidentsOf returns all incidents, in the order of a seed.
@@ -162,7 +169,7 @@ func (y *years) diskCorrupts(d *testDisk) {
 	y.needsReplacement(d, "corrupts its blocks")
 	y.corruptBlocks(d)
 	if y.oneIn(4) {
-		y.job.end()
+		y.endJob()
 		y.shutDown()
 		time.Sleep(20 * day)
 		y.powerOn(y.shuffledServers())
@@ -173,6 +180,66 @@ func (y *years) diskCorrupts(d *testDisk) {
 			y.event("the scrub cannot report a block: %v", err)
 		}
 	}}).All(y.ctx))
+}
+
+// diskTurnsReadOnly needs a restart, since tmpfs refuses that while files are open for writing.
+func (y *years) diskTurnsReadOnly() {
+	d := pick(y.model, y.disks)
+	y.fillScratch(100)
+	y.needsReplacement(d, "is read-only")
+	y.restart([]*Server{d.server}, func() { y.must(syscall.Mount("", d.mount, "", syscall.MS_REMOUNT|syscall.MS_RDONLY, "")) })
+	y.purgeScratch()
+}
+
+// diskLosesBlocks repairs a file system, which costs half of its files. The node is stopped, or only loses the disk.
+func (y *years) diskLosesBlocks() {
+	d := pick(y.model, y.disks)
+	damage := func() {
+		paths := map[string]bool{}
+		for _, b := range y.blocksOn(d) {
+			paths[b.path] = true
+		}
+		y.event("%s loses half of its %d files", d, len(paths))
+		for _, path := range slices.Sorted(maps.Keys(paths))[len(paths)/2:] {
+			y.must(os.Remove(path))
+		}
+	}
+	if y.oneIn(2) {
+		y.restart([]*Server{d.server}, damage)
+		return
+	}
+	y.dead.Store(d.path(), true)
+	time.Sleep(reactionTime)
+	damage()
+	y.dead.Delete(d.path())
+}
+
+// flap has three outages, each too short for a notification.
+func (y *years) flap(what, subject string, outage func()) {
+	for range 3 {
+		outage()
+		time.Sleep(reactionTime)
+	}
+	y.addDefect(time.Hour, &defect{
+		what: what + " has been flapping", end: func() {},
+		namedBy: func(p *wire.Problem) bool { return p.Code == health.CodeFlapping && p.Subject == subject },
+	})
+}
+
+func (y *years) diskFlaps() {
+	d := pick(y.model, y.disks)
+	y.flap(d.String(), eggs.DiskID(y.idOf(d)).String(), func() {
+		defer y.unplug(d)()
+		time.Sleep(reactionTime)
+	})
+}
+
+func (y *years) nodeFlaps() {
+	s := pick(y.model, y.Servers)
+	y.flap(s.String(), display.ShortID(y.nodeOf(s)), func() {
+		y.must(y.Kill([]*Server{s}))
+		y.must(s.Start())
+	})
 }
 
 func (y *years) needsReplacement(d *testDisk, why string) {
@@ -210,8 +277,8 @@ func (y *years) shuffledServers() []*Server {
 func (y *years) shutDown(early ...*Server) {
 	stop := y.someStop()
 	off := pick(y.model, []time.Duration{time.Hour, 2 * day, 2 * week})
-	if y.job != nil && off > time.Hour {
-		y.job.end()
+	if off > time.Hour {
+		y.endJob()
 	}
 	y.must(y.client.Close())
 	y.client = nil

@@ -11,8 +11,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/blockstore/disk"
-	"eggsfs/internal/client/health"
 	"eggsfs/wire"
 )
 
@@ -79,10 +77,14 @@ func (y *years) belowTarget() bool {
 	return stored < len(y.disks)*y.diskSize*fillPercent/100
 }
 
-// work is what users do. They delete files, and write as much as has expired, but always something. No call may fail.
+// work is what users do. They delete files, and write as much as has expired, but always something, unless the
+// disks are too full. No call may fail.
 func (y *years) work() {
 	y.forgetExpired()
 	y.deleteSet(pick(y.model, slices.DeleteFunc(slices.Clone(y.sets), func(s *fileSet) bool { return s.expires != 0 })))
+	if y.tight {
+		return
+	}
 	if !y.belowTarget() {
 		y.writeSet(smallSpanBytes)
 	}
@@ -114,20 +116,29 @@ func (y *years) writeSet(size int) {
 	y.holds(isWritable, err)
 	set.dir = dir.ID
 	for i, least := range []int{1000, 20_000, size} {
-		data := y.pool[y.rng.IntN(largeSpanBytes):][:least+y.rng.IntN(least/8)]
-		w, err := y.client.Create(y.ctx, set.dir, strconv.Itoa(i), client.CreateOptions{Mode: 0o644})
+		file, err := y.writeFile(set.dir, strconv.Itoa(i), least)
 		y.holds(isWritable, err)
-		_, err = w.Write(data)
-		y.holds(isWritable, err)
-		_, err = w.Close(y.ctx)
-		y.holds(isWritable, err)
-		file := safeFile{w.ID(), data}
 		set.files = append(set.files, file)
 		for _, s := range y.spansOfFile(file) {
 			set.stored += len(s.Blocks) * (int(s.BlockSize()) + pageBytes)
 		}
 	}
 	y.sets = append(y.sets, set)
+}
+
+func (y *years) writeFile(dir eggs.InodeID, name string, least int) (safeFile, error) {
+	data := y.pool[y.rng.IntN(largeSpanBytes):][:least+y.rng.IntN(least/8)]
+	w, err := y.client.Create(y.ctx, dir, name, client.CreateOptions{Mode: 0o644})
+	if err != nil {
+		return safeFile{}, err
+	}
+	if _, err = w.Write(data); err == nil {
+		_, err = w.Close(y.ctx)
+	}
+	if err != nil {
+		w.Abort()
+	}
+	return safeFile{w.ID(), data}, err
 }
 
 func (y *years) deleteSet(set *fileSet) {
@@ -139,12 +150,9 @@ func (y *years) deleteSet(set *fileSet) {
 
 // fills returns how full each disk is, by node.
 func (y *years) fills() string {
-	all := make([][]string, len(y.Servers))
+	all := make([][]int, len(y.Servers))
 	for _, d := range y.disks {
-		fill := "-"
-		if space, err := disk.SpaceAt(d.path()); err == nil {
-			fill = strconv.Itoa(health.Fill(space.Free-min(space.Free, diskReserve), space.Capacity))
-		}
+		fill := fillOf(d)
 		all[d.server.index-1] = append(all[d.server.index-1], fill)
 	}
 	return fmt.Sprint(all)

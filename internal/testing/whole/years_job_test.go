@@ -80,3 +80,9 @@ func (y *years) newestBackup() (newest backup.File) {
 	})
 	return newest
 }
+
+func (y *years) endJob() {
+	if y.job != nil {
+		y.job.end()
+	}
+}

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/problems"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
@@ -21,6 +24,8 @@ const (
 	isAnnounced   = "every lasting fault is announced" // for as long as it lasts
 	heals         = "the cluster is healthy after a day with whole hardware"
 	isWritable    = "the cluster is writable" // also during an incident
+	purgeHelps    = "a purge makes the cluster writable"
+	checkEnds     = "a returning disk is checked within a minute"
 )
 
 // notification returns the problems and warnings that `eggs status --notify` sends.
@@ -67,7 +72,7 @@ func (y *years) awaitHealthy() {
 		if err != nil {
 			return err
 		}
-		codes := codesOf(sent)
+		codes := codesOf(slices.DeleteFunc(sent, isRebuildWarning))
 		if !slices.Equal(codes, last) {
 			y.event("notification: %v; per cent used: %s", codes, y.fills())
 		}
@@ -83,12 +88,38 @@ func (y *years) awaitHealthy() {
 	})
 }
 
+// isRebuildWarning reports whether the disks are too full to rebuild a node, as those of small sites are.
+func isRebuildWarning(p *wire.Problem) bool {
+	return p.Code == health.CodeLowSpace && strings.Contains(p.What, "to rebuild")
+}
+
+// checkStatusIsTrue follows the end of all defects. Once the disks are checked, they must confirm a healthy status.
+func (y *years) checkStatusIsTrue() {
+	y.must(y.Ready())
+	for began := time.Now(); ; {
+		time.Sleep(5 * time.Second)
+		st, err := problems.Status(y.ctx, y.client)
+		y.must(err)
+		i := slices.IndexFunc(st.Notes, func(note string) bool { return strings.Contains(note, " is checking ") })
+		if i < 0 {
+			if st.Health == health.Healthy {
+				y.checkRedundancy()
+			}
+			return
+		}
+		if time.Since(began) > time.Minute {
+			y.holds(checkEnds, errors.New(st.Notes[i]))
+		}
+	}
+}
+
 // checkRecovered checks a cluster whose hardware has been whole for a day. The disks must confirm its status.
 func (y *years) checkRecovered() {
 	y.must(y.Ready()) // fails if a node has had to stop
 	y.awaitHealthy()
 	y.checkNoLoss(y.sets)
 	y.checkRedundancy()
+	y.tight = false
 	y.writeSet(smallSpanBytes)
 }
 
@@ -157,7 +188,7 @@ func (y *years) currentSpans() (all []*client.BlockSpan) {
 
 // checkRedundancy checks that every span has all its blocks, and survives the loss of a node.
 func (y *years) checkRedundancy() {
-	if y.job.risk() != nil { // the idle upload may have certified its last span since the status
+	if y.job != nil && y.job.risk() != nil { // the idle upload may have certified its last span since the status
 		y.awaitHealthy()
 		y.holds(openIsSafe, y.job.risk())
 	}

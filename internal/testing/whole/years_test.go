@@ -35,7 +35,7 @@ const (
 )
 
 // shortYearsSeeds are the seeds of `make check`, which end after shortIncidents. TestShortYearsSeeds says what they have.
-var shortYearsSeeds = []uint64{16, 4, 10}
+var shortYearsSeeds = []uint64{15, 4, 2, 1, 18}
 
 // The incidents of a run. Each takes about 6 s of processor time.
 const fullIncidents, shortIncidents = 4, 2
@@ -45,7 +45,7 @@ type site struct{ nodes, metadataNodes, disksEach int }
 
 // siteOf returns the site of a seed. Only every fifth is large, since that takes most processor time.
 func siteOf(seed uint64) site {
-	return []site{{12, 3, 1}, {3, 3, 4}, {4, 4, 3}, {3, 3, 4}, {4, 4, 3}}[seed%5]
+	return []site{{12, 3, 1}, {3, 3, 4}, {4, 4, 3}, {3, 3, 2}, {4, 4, 3}}[seed%5]
 }
 
 // years is one run of TestYears. Of the model it uses the cluster, the disks and the log.
@@ -58,6 +58,8 @@ type years struct {
 	pool    []byte       // random bytes, of which each file has a part
 	sets    []*fileSet   // written and not expired
 	written int          // sets so far
+	scratch *fileSet     // fills the disks further; may be nil
+	tight   bool         // writes may be refused
 }
 
 // TestYears: a cluster that is 75 % full can be left alone for five years. years_faults_test.go has what happens to it,
@@ -91,7 +93,7 @@ func TestShortYearsSeeds(t *testing.T) {
 			kinds[in.name] = true
 		}
 	}
-	if len(sites) != 3 || len(kinds) != len(incidents) {
+	if len(sites) != 4 || !slices.ContainsFunc(shortYearsSeeds, runsFull) || len(kinds) != len(incidents) {
 		t.Errorf("the seeds have only the sites %v and the incidents %v", sites, kinds)
 	}
 }
@@ -120,14 +122,19 @@ func runYears(t *testing.T, seed uint64) {
 		// Skipped time rebalances nothing, so some disks may still be full, and new spans crowded on the other nodes.
 		y.awaitHealthy()
 		y.checkRedundancy()
+		if runsFull(seed) {
+			y.fillScratch(fullPercent)
+		}
 		in.begin(y)
 		y.endure()
+		y.checkStatusIsTrue()
+		y.purgeScratch()
 		y.skip(day)
 		y.checkRecovered()
-		if i == 0 {
+		if i == 0 && y.job != nil {
 			y.job.loseNetwork()
 		}
-		y.job.end()
+		y.endJob()
 		y.skip(time.Duration(i+1)*interval - y.age())
 	}
 	y.checkLeaks()
@@ -140,7 +147,7 @@ func runYears(t *testing.T, seed uint64) {
 }
 
 func (y *years) install() {
-	y.diskSize = yearsDiskBytes
+	y.diskSize = yearsDiskBytes * 12 / (y.nodes * y.disksEach)
 	y.blockTLS = "off"        // saves a fifth of the processor time
 	y.blockFiles = y.oneIn(4) // as large blocks have
 	y.event("%+v, block files: %t", y.site, y.blockFiles)
@@ -148,7 +155,9 @@ func (y *years) install() {
 		s, err := y.add()
 		y.must(err)
 		s.disks = 0
-		s.backups = config.BackupsOff // the default share of such small disks holds no two backups
+		if y.diskSize == yearsDiskBytes {
+			s.backups = config.BackupsOff // the default share of such small disks holds no two backups
+		}
 		if i >= y.metadataNodes {
 			s.roles = node.RoleBlock
 		}
@@ -189,6 +198,9 @@ func (y *years) endure() {
 		y.work()
 		y.checkNoLoss(y.recentSets())
 		y.notify()
+		if y.oneIn(2) {
+			y.purgeScratch()
+		}
 		y.event("ends: %s", next.what)
 		y.defects = slices.DeleteFunc(y.defects, func(d *defect) bool { return d == next })
 		next.end()
