@@ -126,7 +126,11 @@ func (x *exported) Mknod(c <-chan struct{}, in *gofuse.MknodIn, name string, out
 			return statusOf(err)
 		}
 	}
-	return x.killable.Mknod(c, in, name, out)
+	st := x.killable.Mknod(c, in, name, out)
+	if st.Ok() {
+		x.rules.Emptied(x.inode(out.NodeId))
+	}
+	return st
 }
 
 func (x *exported) Open(c <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
@@ -160,7 +164,11 @@ func (x *exported) SetAttr(c <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.
 	if st := x.revalidate(c, &in.InHeader, in.Valid&gofuse.FATTR_SIZE != 0); !st.Ok() {
 		return st
 	}
-	return x.publish(in.NodeId, x.killable.SetAttr(c, in, out))
+	st := x.publish(in.NodeId, x.killable.SetAttr(c, in, out))
+	if size, set := in.GetSize(); st.Ok() && set && size == 0 {
+		x.rules.Emptied(x.inode(in.NodeId))
+	}
+	return st
 }
 
 func (x *exported) SetXAttr(c <-chan struct{}, in *gofuse.SetXAttrIn, name string, value []byte) gofuse.Status {

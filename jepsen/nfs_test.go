@@ -187,7 +187,6 @@ func nfsExceedsSpillMax(c nfsClient) {
 
 // The server closes an idle file, and ignores the error. The client's fsync(2) then succeeded on an empty file.
 func nfsResendsAfterRefusal(c nfsClient) {
-	c.put(c.nfs+"first", "this uses up the resend after the start")
 	data := noise(4 << 20)
 	commit := c.writeUncommitted(c.nfs+"f", data)
 	run(c.T, c.c, "policy", "set", c.path, "quota=1KiB")

@@ -1,5 +1,5 @@
-// Package nfs has what a mount for Linux's NFS server needs of its machine: the table of file handles, and the checks
-// of the server's settings. It knows no cluster. vfs.Export has the rules.
+// Package nfs has what a mount for Linux's NFS server needs of its machine: the table of file handles, the files that
+// have lost writes, and the server's settings and clients. It knows no cluster. vfs.Export has the rules.
 //
 // The table is a bbolt database. Integers have 8 bytes, and are big-endian.
 //

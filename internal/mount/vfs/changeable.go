@@ -81,7 +81,7 @@ func (f *changeable) revert() {
 	if err != nil {
 		return
 	}
-	f.fs.inodes.discards.Add(1)
+	f.fs.inodes.onDiscard(f.node)
 	if f.refused || f.state.unpublished() {
 		f.archiveUnfinished()
 	}

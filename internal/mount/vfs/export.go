@@ -3,8 +3,6 @@ package vfs
 import (
 	"cmp"
 	"context"
-	"sync"
-	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -13,9 +11,6 @@ import (
 	"eggsfs/internal/mount/nfs"
 	"eggsfs/internal/mount/pagecache"
 )
-
-// resendTime covers the COMMITs that nfsd answers between a failed one and the change of its write verifier.
-const resendTime = time.Second
 
 var (
 	errStaleHandle = eggs.E("fuse.export", eggs.Stale, "the handle's file has no name that this mount knows")
@@ -27,22 +22,20 @@ var (
 //  1. A handle is a file's first version. It shows the newest one, and is stale once the file has no name.
 //  2. A local table leads from a handle to the last known name, which a lookup verifies.
 //  3. Content changes only in changeable directories, since no request marks the end of a write-once file.
-//  4. When accepted writes may be lost, fsync fails for a moment. The server then changes its write verifier, and all
-//     clients resend what is uncommitted.
+//  4. When a file may have lost accepted writes, its fsync fails, and for a moment all others. The server then changes
+//     its write verifier, and all clients resend what is uncommitted.
 type Export struct {
-	fs    *FS
-	table *nfs.Table
-	moves [61]gate.Mutex // by node; held exclusively while this mount renames the file
-
-	mu          sync.Mutex
-	announced   uint64 // inodeTable.discards, when the server was last told
-	resendUntil time.Time
+	fs     *FS
+	table  *nfs.Table
+	losses *nfs.Losses
+	moves  [61]gate.Mutex // by node; held exclusively while this mount renames the file
 }
 
 // Export must precede the first request. The FS must have nfs.Threads and no time-outs, and never get a Create.
 func (fs *FS) Export(table *nfs.Table) *Export {
 	fs.nodes.Stable = true
-	fs.inodes.discards.Add(1) // an earlier daemon may have died with accepted writes
+	losses := nfs.NewLosses()
+	fs.inodes.onDiscard = losses.Add
 	fs.names.onName = func(node eggs.InodeID, at, shown dentry) {
 		if !at.inAnchor() {
 			shown = at
@@ -51,7 +44,7 @@ func (fs *FS) Export(table *nfs.Table) *Export {
 			table.Put(node, nfs.Name{Anchor: at.anchor(), Dir: shown.dir, Name: shown.name})
 		}
 	}
-	return &Export{fs: fs, table: table}
+	return &Export{fs: fs, table: table, losses: losses}
 }
 
 // LookupHandle answers the lookup of ".", by which the kernel asks for a node that it has forgotten.
@@ -178,7 +171,7 @@ func (x *Export) Fsync(h *Handle, byServer bool) error {
 	switch err := h.Fsync(); {
 	case err != nil: // first, or a client would resend forever what the cluster refuses
 		return err
-	case x.mustResend(byServer):
+	case x.losses.MustResend(h.node, byServer):
 		return errResend
 	case !h.file.hasName():
 		return errStaleHandle
@@ -186,12 +179,6 @@ func (x *Export) Fsync(h *Handle, byServer bool) error {
 	return nil
 }
 
-func (x *Export) mustResend(byServer bool) bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	n := x.fs.inodes.discards.Load()
-	if n != x.announced && byServer {
-		x.announced, x.resendUntil = n, time.Now().Add(resendTime)
-	}
-	return n != x.announced || time.Now().Before(x.resendUntil)
-}
+// Emptied precedes the answer to a request that has created a file, or has published its truncation to 0 bytes. The
+// kernel sends no write for the file until then.
+func (x *Export) Emptied(node eggs.InodeID) { x.losses.Emptied(node) }

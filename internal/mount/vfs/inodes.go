@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"eggsfs/client"
@@ -25,8 +24,9 @@ type inodeTable struct {
 	pages       pagecache.Cache
 	lookedUp    map[*file]*time.Timer // placeholders that have a handle for their lookup, and its end
 	open        map[*file]struct{}
-	unpublished int           // how many of open have something to publish
-	discards    atomic.Uint64 // how often accepted changes were dropped, after which an fsync of their node succeeds
+	unpublished int // how many of open have something to publish
+	// onDiscard is called when accepted changes are dropped, after which an fsync of their node succeeds.
+	onDiscard func(node eggs.InodeID)
 }
 
 // inode is the record of a node. A node without one is its own and only version, and its cached pages are valid.
@@ -60,7 +60,7 @@ func newInodeTable() *inodeTable {
 		byNode: map[eggs.InodeID]*inode{}, files: map[dentry][]*file{}, openNames: map[dentry]*openName{},
 		open: map[*file]struct{}{}, drafts: map[eggs.InodeID]standIn{},
 		known:    &knownNodes{byNode: map[eggs.InodeID]*knownNode{}, byName: map[dentry]eggs.InodeID{}},
-		lookedUp: map[*file]*time.Timer{},
+		lookedUp: map[*file]*time.Timer{}, onDiscard: func(eggs.InodeID) {},
 	}
 	t.nodes = nodes.New(t.use)
 	return t
@@ -203,7 +203,7 @@ func (t *inodeTable) remove(f *file) bool {
 		return false
 	}
 	if s := f.claim.Now(); f.err != nil || f.state.unpublished() && (s.HasName() || s.IsOrphan()) {
-		t.discards.Add(1)
+		t.onDiscard(f.node)
 	}
 	f.mode().onEnd()
 	f.ended = true

@@ -46,25 +46,55 @@ type nfsFile struct {
 // the verifier of its writes has published them.
 func TestExport(t *testing.T) {
 	for s := range seed.Runs(t, 8) {
-		bubble.Run(t, func(t *testing.T) {
-			var history strings.Builder
-			w := &exportWorld{world: newWorld(t, s, protocols[s/2%2], &history), dirs: map[string]eggs.InodeID{}}
-			defer func() {
-				for _, m := range w.mounts {
-					w.stop(m)
-				}
-				w.stopping.Wait()
-				w.table.Close()
-				if p := recover(); p != nil {
-					t.Errorf("%s\nseed %d: %v", &history, s, p)
-				}
-			}()
-			w.begin()
-			for range seed.Sample(t, steps/4, steps) {
+		runExport(t, s, func(w *exportWorld) {
+			for range seed.Sample(w.t, steps/4, steps) {
 				w.step()
 			}
 		})
 	}
+}
+
+// A removed file's lost writes are resent if it is restored. Neither they nor the export's start fail the COMMIT of a
+// new file, which used to cost cp -p its time.
+func TestExportResendsOnlyAfterLoss(t *testing.T) {
+	runExport(t, 0, func(w *exportWorld) {
+		removed := w.create()
+		dir, name := w.dirs[path.Dir(removed.names[0])], path.Base(removed.names[0])
+		w.appendTo(removed, "lost")
+		w.expect(w.observer.Unlink(w.t.Context(), dir, name, 0), nil)
+		versions, err := w.observer.Versions(w.t.Context(), dir, name)
+		w.expect(err, nil)
+		w.evict(removed)
+
+		copied := w.create()
+		w.appendTo(copied, "data")
+		w.commit(copied)
+		w.require(w.verifier == 0, "a file without losses was sent again")
+
+		empty := slices.IndexFunc(versions, func(v client.Version) bool { return v.Target == removed.node })
+		w.expect(w.observer.Undelete(w.t.Context(), dir, versions[empty], name, false), nil)
+		w.commit(removed)
+		w.require(w.verifier == 1, "the restored file was not sent again")
+	})
+}
+
+func runExport(t *testing.T, s uint64, test func(*exportWorld)) {
+	bubble.Run(t, func(t *testing.T) {
+		var history strings.Builder
+		w := &exportWorld{world: newWorld(t, s, protocols[s/2%2], &history), dirs: map[string]eggs.InodeID{}}
+		defer func() {
+			for _, m := range w.mounts {
+				w.stop(m)
+			}
+			w.stopping.Wait()
+			w.table.Close()
+			if p := recover(); p != nil {
+				t.Errorf("%s\nseed %d: %v", &history, s, p)
+			}
+		}()
+		w.begin()
+		test(w)
+	})
 }
 
 func (w *exportWorld) begin() {
@@ -90,13 +120,18 @@ func (w *exportWorld) newName() string {
 	return fmt.Sprint(changeableDir, []string{"/", "/sub/"}[w.rng.IntN(2)], w.next())
 }
 
+func (w *exportWorld) create() *nfsFile {
+	p := w.newName()
+	e, err := w.server.fs.Mknod(vfs.Caller{}, w.dirs[path.Dir(p)], path.Base(p), 0o644, eggs.Special{})
+	w.expect(err, nil)
+	w.server.lookups[e.ID]++
+	w.rules.Emptied(e.ID)
+	return &nfsFile{node: e.ID, names: []string{p}}
+}
+
 func (w *exportWorld) step() {
 	if len(w.handles) == 0 || w.chance(25) {
-		p := w.newName()
-		e, err := w.server.fs.Mknod(vfs.Caller{}, w.dirs[path.Dir(p)], path.Base(p), 0o644, eggs.Special{})
-		w.expect(err, nil)
-		w.server.lookups[e.ID]++
-		w.handles = append(w.handles, &nfsFile{node: e.ID, names: []string{p}})
+		w.handles = append(w.handles, w.create())
 	}
 	f, op := w.handles[w.rng.IntN(len(w.handles))], w.rng.IntN(12)
 	w.logf(w.server, "operation %d on %q", op, f.names)
@@ -130,6 +165,9 @@ func (w *exportWorld) step() {
 		f.data = f.data[:len(f.data)/2]
 		_, err := w.server.fs.SetAttr(vfs.Caller{}, f.node, nil, new(uint64(len(f.data))), client.SetAttr{})
 		w.expect(errors.Join(err, w.rules.Publish(f.node)), nil)
+		if f.data == "" {
+			w.rules.Emptied(f.node)
+		}
 		w.checkPublished(f)
 	case 9:
 		_, err := w.observer.MakeSnapshot(w.t.Context(), eggs.Root, fmt.Sprint("s", w.next()), client.SnapshotOptions{})
