@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 
 	"eggsfs/internal/mount/nfs"
 	"eggsfs/internal/mount/procfs"
@@ -20,7 +21,11 @@ func MountForNFS(c Config, table string) (*Mounted, error) {
 		return nil, fmt.Errorf("export %s: the NFS server of Linux %s may hide failed writes: use 5.10 or later",
 			c.Mountpoint, k.release)
 	}
-	return mountWith(c, table)
+	m, err := mountWith(c, table)
+	if err == nil {
+		go nfs.ExpireClients(m.Done(), unix.Mkdev(m.fs.procs.Major, m.fs.procs.Minor), m.fs.log)
+	}
+	return m, err
 }
 
 // exported applies the rules of vfs.Export to the requests of a mount.

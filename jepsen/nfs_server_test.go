@@ -59,7 +59,9 @@ func setKernel(t *testing.T, file, value string) {
 }
 
 func (s *nfsServer) start(t *testing.T, option string) {
-	sh(t, "exportfs -o rw,%s,no_subtree_check,mountpoint,no_root_squash,fsid=0 127.0.0.1:%s", option, s.export.Dir)
+	// insecure admits the unprivileged port of proxyNFS.
+	sh(t, "exportfs -o rw,%s,insecure,no_subtree_check,mountpoint,no_root_squash,fsid=0 127.0.0.1:%s",
+		option, s.export.Dir)
 	setKernel(t, "fs/nfsd/nfsv4leasetime", "10")
 	setKernel(t, "fs/nfsd/nfsv4gracetime", "10")
 	setKernel(t, "sys/fs/nfs/nlm_grace_period", "10")
