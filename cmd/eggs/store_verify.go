@@ -25,13 +25,20 @@ store for --resync. A file that the runs could not copy gives exit code 6.`,
 					return err
 				}
 				err = o.printStoreReport("verified", report)
-				if report.Failures > 0 {
+				if damaged := report.Failures - report.InDoubt; damaged > 0 {
 					advice := "A run with --resync uploads what the source still has"
 					if report.ListErr != nil {
 						advice += ", once you have deleted them. They could not be marked: " + report.ListErr.Error()
 					}
 					return fmt.Errorf("%s has %s. %s",
-						s.Store, display.Count(report.Failures, "missing or damaged object"), advice)
+						s.Store, display.Count(damaged, "missing or damaged object"), advice)
+				}
+				if report.InDoubt > 0 {
+					return fmt.Errorf("%s of %s could not be downloaded, and may be intact: try again",
+						display.Count(report.InDoubt, "object"), s.Store)
+				}
+				if report.ListErr != nil {
+					o.say("the result of an earlier verification may remain: %v", report.ListErr)
 				}
 				return err
 			})

@@ -2,6 +2,9 @@ package storecopy
 
 import (
 	"errors"
+	"math"
+	"math/rand/v2"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"slices"
@@ -19,11 +22,14 @@ import (
 )
 
 // onBucket returns a site whose job runs rclone against a strict bucket. Files with the content inBlocks are piped.
-func onBucket(t *testing.T) (*site, *strictbucket.Bucket) {
+// Each response ends after cutAfter bytes.
+func onBucket(t *testing.T, cutAfter int) (*site, *strictbucket.Bucket) {
 	needs.Time(t)
 	needs.Programs(t, "rclone")
 	s, bucket := &site{T: t}, &strictbucket.Bucket{}
-	server := httptest.NewServer(bucket)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		bucket.ServeHTTP(&cutWriter{w, cutAfter}, r)
+	}))
 	t.Cleanup(server.Close)
 	t.Setenv("RCLONE_CONFIG", os.DevNull)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
@@ -44,7 +50,7 @@ func onBucket(t *testing.T) (*site, *strictbucket.Bucket) {
 }
 
 func TestStrictBucket(t *testing.T) {
-	s, bucket := onBucket(t)
+	s, bucket := onBucket(t, math.MaxInt)
 	run := func(want ...string) {
 		t.Helper()
 		s.must(Copy(s.Context(), s.job))
@@ -83,4 +89,27 @@ func TestStrictBucket(t *testing.T) {
 	s.expectProblems(`b: read the object "tree/b"`, `y: read the object "tree/y"`)
 	run("b", "c", "x", "y", "z")
 	s.expect("restored", s.describe(s.restore()), s.describe(s.job.Root)...)
+}
+
+// cutWriter drops the rest of a response, so that the server closes the connection.
+type cutWriter struct {
+	http.ResponseWriter
+	left int
+}
+
+func (w *cutWriter) Write(p []byte) (int, error) {
+	n, err := w.ResponseWriter.Write(p[:min(len(p), w.left)])
+	w.left -= n
+	return n, err
+}
+
+// A connection that was closed during a download made an intact object count as damaged.
+func TestDownloadsResume(t *testing.T) {
+	const cutAfter = 20_000
+	s, _ := onBucket(t, cutAfter)
+	content := make([]byte, 5*cutAfter)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
+	s.put(string(content), "f")
+	s.must(Copy(s.Context(), s.job))
+	s.expectRestorable()
 }

@@ -51,6 +51,7 @@ type download struct {
 	used    bool   // use has had the right content, or has failed by itself
 	err     error  // of use, or else what is wrong with the first key
 	readErr error  // what is wrong with key; nil if it is missing
+	inDoubt bool   // the download of a key has failed, and its object may be intact
 }
 
 func discard(r io.Reader) error {
@@ -67,7 +68,13 @@ func (o *Options) fetch(ctx context.Context, all []*download) error {
 			d.key, d.readErr = d.keys[attempt], nil
 		}
 		err := isolate(ctx, o, all, func(some []*download) error { return o.get(ctx, selected(some, unused)) },
-			func(d *download, err error) { d.readErr = err })
+			func(d *download, err error) {
+				d.readErr = err
+				if !d.used && !objects.ProvesLoss(err) {
+					d.inDoubt = true
+					d.err = fmt.Errorf("download the object %q, which may be intact: %w", d.key, err)
+				}
+			})
 		if err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // rejectedKey lists the objects that Verify has found damaged. Their size and MD5 may be right, so a resync would
-// otherwise keep them.
+// otherwise keep them. manifest.Dir stands for a damaged manifest.
 const rejectedKey = "damaged.txt"
 
 const (
@@ -30,7 +30,20 @@ func (r rejections) add(key string) {
 	r[key] = true
 }
 
-func (r rejections) write(ctx context.Context, s objects.Store) error {
+// save replaces the stored list after a complete verification, and otherwise adds to it.
+func (r rejections) save(ctx context.Context, s objects.Store, complete bool) error {
+	stored, err := readRejections(ctx, s)
+	if !complete {
+		for key := range stored {
+			r.add(key)
+		}
+	}
+	switch {
+	case maps.Equal(r, stored):
+		return err
+	case len(r) == 0:
+		return s.Delete(ctx, []string{rejectedKey})
+	}
 	text := strings.Join(slices.Sorted(maps.Keys(r)), "\n") + "\n"
 	return s.Put(ctx, []objects.Upload{objects.Bytes(rejectedKey, []byte(text))})
 }

@@ -2,6 +2,7 @@ package storecopy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -16,9 +17,11 @@ type Report struct {
 	// Exceptions counts what the runs could not copy, and Failures all other problems.
 	Exceptions int64 `json:"exceptions"`
 	Failures   int64 `json:"failures"`
+	// InDoubt counts the Failures of Verify whose objects could not be downloaded, and may be intact.
+	InDoubt int64 `json:"in_doubt,omitempty"`
 	// Unfinished says that a restore lacks objects, and has left its target private, so that it can be continued.
 	Unfinished bool `json:"unfinished,omitempty"`
-	// ListErr is why Verify could not tell the next resync which objects it has rejected.
+	// ListErr is why Verify could not tell the next runs which objects it has rejected.
 	ListErr error `json:"-"`
 }
 
@@ -81,6 +84,8 @@ func (r *reading) noteException(e *manifest.Entry) {
 	}
 }
 
+var errChanged = errors.New("a run has changed the copy meanwhile: stop the job, and try again")
+
 // explain keeps the work of a concurrent run from being taken for damage.
 func (r *reading) explain(ctx context.Context, err error) error {
 	if err == nil && r.report.Failures == 0 {
@@ -89,7 +94,7 @@ func (r *reading) explain(ctx context.Context, err error) error {
 	now, readErr := ReadRecord(ctx, r.Store)
 	moved := r.record.Cleanup != nil && now.Cleanup == nil
 	if readErr == nil && (now.Manifest != r.record.Manifest || moved) {
-		return fmt.Errorf("read %s: a run has changed the copy meanwhile: stop the job, and try again", r.Store)
+		return fmt.Errorf("read %s: %w", r.Store, errChanged)
 	}
 	return err
 }
@@ -98,13 +103,16 @@ func (r *reading) explain(ctx context.Context, err error) error {
 // the objects that it rejects.
 func Verify(ctx context.Context, o Options) (Report, error) {
 	r, err := beginReading(ctx, o)
+	if errors.Is(err, manifest.ErrDamaged) {
+		return Report{ListErr: rejections{manifest.Dir: true}.save(ctx, o.Store, false)}, err
+	}
 	if err != nil {
 		return Report{}, err
 	}
 	rejected := rejections{}
 	err = r.explain(ctx, r.verifyObjects(ctx, rejected))
-	if len(rejected) > 0 {
-		r.report.ListErr = rejected.write(ctx, r.Store)
+	if !errors.Is(err, errChanged) {
+		r.report.ListErr = rejected.save(ctx, r.Store, err == nil && r.report.InDoubt == 0)
 	}
 	return r.report, err
 }
@@ -118,7 +126,11 @@ func (r *reading) verifyObjects(ctx context.Context, rejected rejections) error 
 		for _, d := range all {
 			if d.err != nil {
 				r.note(&r.report.Failures, d.entry.Path, d.err)
-				rejected.add(d.keys[0])
+				if d.inDoubt {
+					r.report.InDoubt++
+				} else {
+					rejected.add(d.keys[0])
+				}
 			}
 			r.Progress.advance()
 		}

@@ -1,6 +1,9 @@
 package objects
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // The causes that an error of a Store may match. One that matches none may be about a single object or its name.
 var (
@@ -10,6 +13,8 @@ var (
 		"as in docs/runbook/restore-object-store.md, and repeat the command")
 	ErrBadName = errors.New("the store refuses the name")
 	ErrDamaged = errors.New("the content is damaged")
+	// ErrUndecryptable is damage of the stored object, and not just of one transfer.
+	ErrUndecryptable = fmt.Errorf("%w: it cannot be decrypted", ErrDamaged)
 )
 
 // MayConcernName reports whether a failed write might succeed under another key. err may be nil.
@@ -20,4 +25,9 @@ func MayConcernName(err error) bool {
 // IsInaccessible reports whether a failure says nothing about the objects' content, which may be intact.
 func IsInaccessible(err error) bool {
 	return errors.Is(err, ErrTryAgain) || errors.Is(err, ErrNotPermitted) || errors.Is(err, ErrArchived)
+}
+
+// ProvesLoss reports whether a failed download shows that the object is damaged, or cannot exist.
+func ProvesLoss(err error) bool {
+	return errors.Is(err, ErrUndecryptable) || errors.Is(err, ErrBadName)
 }

@@ -38,7 +38,7 @@ type Store interface {
 	String() string
 	// Put writes objects. It calls their Write concurrently, and goes on after one has failed.
 	Put(ctx context.Context, uploads []Upload) error
-	// Get calls read concurrently with the index and the content of each object, and again if that was cut short.
+	// Get calls read concurrently with the index and the content of each object. A failed transfer fails the read.
 	Get(ctx context.Context, wanted []Object, read func(i int, content io.Reader)) error
 	Stat(ctx context.Context, keys []string) (map[string]Info, error)
 	// List visits the keys below dir, which is "" or ends with a slash, in any order.

@@ -9,7 +9,10 @@ import (
 	"eggsfs/internal/maintenance/storecopy/objects"
 )
 
-var errNoBucket = errors.New("the bucket does not exist")
+var (
+	errNoBucket = errors.New("the bucket does not exist")
+	errCutShort = errors.New("the transfer ended early")
+)
 
 // causes classifies rclone's messages, since its exit codes do not tell them apart.
 var causes = []struct {
@@ -20,9 +23,12 @@ var causes = []struct {
 	{errNoBucket, regexp.MustCompile(`\bNoSuchBucket:`)},
 	{objects.ErrBadName, regexp.MustCompile(`\b(KeyTooLong\w*|\w*InvalidObjectName|InvalidURI):|file name too long`)},
 	{objects.ErrNotPermitted, regexp.MustCompile(`\b(AccessDenied|InvalidAccessKeyId|ExpiredToken):`)},
-	{objects.ErrDamaged, regexp.MustCompile(`\bBadDigest:|corrupted on transfer|failed to authenticate decrypted`)},
+	{objects.ErrDamaged, regexp.MustCompile(`\bBadDigest:|corrupted on transfer`)},
+	{objects.ErrUndecryptable, regexp.MustCompile(`failed to authenticate decrypted|not an encrypted file|` +
+		`too short to be encrypted|truncated block header`)},
 	{objects.ErrTryAgain, regexp.MustCompile(`\b(SlowDown|RequestTimeout):|(?i:status ?code): (429|50[234])\b|` +
 		`connection (reset|refused)|i/o timeout`)},
+	{errCutShort, regexp.MustCompile(`unexpected EOF`)},
 }
 
 // classify returns the cause that a message names, or nil.
@@ -36,7 +42,7 @@ func classify(message string) error {
 }
 
 const (
-	// pipeTries is how often a piped transfer begins. rclone repeats other requests itself, but cannot rewind a pipe.
+	// pipeTries is how often a piped transfer begins at one offset. rclone repeats other requests itself.
 	pipeTries  = 3
 	retryPause = 2 * time.Second
 )
@@ -44,7 +50,8 @@ const (
 func retry(ctx context.Context, transfer func() error) error {
 	for try := 1; ; try++ {
 		err := transfer()
-		if try == pipeTries || !errors.Is(err, objects.ErrTryAgain) {
+		temporary := errors.Is(err, objects.ErrTryAgain) || errors.Is(err, errCutShort)
+		if try == pipeTries || !temporary {
 			return err
 		}
 		select {

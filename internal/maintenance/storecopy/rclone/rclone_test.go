@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -131,15 +132,44 @@ func TestPipesShareTheBandwidthAndRetry(t *testing.T) {
 			var tries [8][]string
 			start := time.Now()
 			require.NoError(t, runPipes(t.Context(), []int{0, 1, 2, 3, 4, 5, 6, 7}, func(i int, flags []string) error {
-				if tries[i] = append(tries[i], fmt.Sprint(flags)); len(tries[i]) == 1 {
-					return classify("upload: SlowDown: Please reduce your request rate")
-				}
-				time.Sleep(time.Second)
-				return nil
+				return retry(t.Context(), func() error {
+					if tries[i] = append(tries[i], fmt.Sprint(flags)); len(tries[i]) == 1 {
+						return classify("upload: SlowDown: Please reduce your request rate")
+					}
+					time.Sleep(time.Second)
+					return nil
+				})
 			}))
 			if got := fmt.Sprint(tries[7][1], " ", time.Since(start)); got != want {
 				t.Errorf("with %q: got %s, want %s", limit, got, want)
 			}
 		})
+	}
+}
+
+// rclone 1.60 reports damage in the last encrypted block like a closed connection. It must still count as proven.
+func TestUndecryptableObjectIsLost(t *testing.T) {
+	needs.Time(t)
+	s, dir := newStore(t), t.TempDir()
+	password, err := exec.Command("rclone", "obscure", "x").Output()
+	require.NoError(t, err)
+	for name, value := range map[string]string{
+		"TYPE": "crypt", "REMOTE": dir, "FILENAME_ENCRYPTION": "off", "PASSWORD": strings.TrimSpace(string(password)),
+	} {
+		t.Setenv("RCLONE_CONFIG_SECRET_"+name, value)
+	}
+	s.cfg.Remote = "secret:job"
+	s.cfg.PipeBytes = pipeBytes
+	u := objects.Bytes("f", make([]byte, 100_000))
+	for _, at := range []int{0, 1000, 99_000} {
+		require.NoError(t, s.Put(t.Context(), []objects.Upload{u}))
+		stored, err := os.ReadFile(dir + "/job/f.bin")
+		require.NoError(t, err)
+		stored[at]++
+		require.NoError(t, os.WriteFile(dir+"/job/f.bin", stored, 0o600))
+		err = s.Get(t.Context(), []objects.Object{u.Object}, func(_ int, r io.Reader) { _, _ = io.ReadAll(r) })
+		if !objects.ProvesLoss(err) {
+			t.Errorf("damage at byte %d: %v", at, err)
+		}
 	}
 }

@@ -41,16 +41,39 @@ func bandwidthShare(processes int) []string {
 // maxWrappers bounds a chain of remotes such as crypt and alias, which may have a cycle.
 const maxWrappers = 8
 
-// checkClass refuses settings under which a new object cannot be read. A run reads its record, and moves objects.
-func (s *Store) checkClass(ctx context.Context) error {
-	var file map[string]map[string]string
+// configFile returns the options in rclone's file, by remote.
+func (s *Store) configFile(ctx context.Context) (file map[string]map[string]string, _ error) {
 	p := s.command(ctx, "config", "dump")
 	out, err := p.Output()
 	if err == nil {
 		err = json.Unmarshal(out, &file)
 	}
+	return file, p.explain(err)
+}
+
+// cryptBlockBytes is the unit that a crypt remote authenticates.
+const cryptBlockBytes = 64 << 10
+
+// inLastEncryptedBlock reports whether an offset is in the last block of an object of a crypt remote. rclone 1.60
+// reports damage there as "unexpected EOF", like a closed connection.
+func (s *Store) inLastEncryptedBlock(ctx context.Context, key string, offset int64) bool {
+	file, _ := s.configFile(ctx) // the environment may suffice
+	remote := s.cfg.Remote
+	for range maxWrappers {
+		if optionOf(file, remote, "type") == "crypt" {
+			found, err := s.Stat(ctx, []string{key})
+			return err == nil && found[key].Size-offset < cryptBlockBytes
+		}
+		remote = optionOf(file, remote, "remote")
+	}
+	return false
+}
+
+// checkClass refuses settings under which a new object cannot be read. A run reads its record, and moves objects.
+func (s *Store) checkClass(ctx context.Context) error {
+	file, err := s.configFile(ctx)
 	if err != nil {
-		return p.explain(err)
+		return err
 	}
 	remote := s.cfg.Remote
 	for range maxWrappers {

@@ -69,7 +69,7 @@ func runPipes(ctx context.Context, indexes []int, piped func(int, []string) erro
 			break
 		}
 		pipes.Go(func() error {
-			err := retry(ctx, func() error { return piped(i, bandwidthShare(width)) })
+			err := piped(i, bandwidthShare(width))
 			archived.CompareAndSwap(false, errors.Is(err, objects.ErrArchived))
 			return err
 		})
@@ -90,7 +90,9 @@ func (s *Store) Put(ctx context.Context, all []objects.Upload) error {
 
 func (s *Store) put(ctx context.Context, all []objects.Upload) error {
 	return s.divide(ctx, len(all), func(i int) int64 { return all[i].Size },
-		func(i int, flags []string) error { return s.putPiped(ctx, all[i], flags) },
+		func(i int, flags []string) error {
+			return retry(ctx, func() error { return s.putPiped(ctx, all[i], flags) })
+		},
 		func(dir string, group []int) error { return s.putStaged(ctx, dir, all, group) })
 }
 
@@ -178,11 +180,15 @@ func (s *Store) getStaged(
 	}
 	// The callers have stronger checksums. After a failure any file may be incomplete, so none is read.
 	p := s.commandFor(ctx, keys, "copy", s.at(""), dir, "--no-check-dest", "--ignore-checksum", "--metadata=false")
-	if err := ignoreAbsent(p.run()); err != nil {
+	err := ignoreAbsent(p.run())
+	if errors.Is(err, errCutShort) && len(group) == 1 { // rclone resumes only a few times
+		return s.getPiped(ctx, keys[0], nil, func(r io.Reader) { read(group[0], r) })
+	}
+	if err != nil {
 		return err
 	}
 	failures := make([]error, len(group))
-	err := objects.Parallel(ctx, len(group), func(i int) int64 { return all[group[i]].Size }, func(i int) {
+	err = objects.Parallel(ctx, len(group), func(i int) int64 { return all[group[i]].Size }, func(i int) {
 		f, err := os.Open(filepath.Join(dir, objects.Path(keys[i])))
 		if err == nil {
 			read(group[i], f)
@@ -197,20 +203,47 @@ func (s *Store) getStaged(
 var errUnread = errors.New("the rest of the object is not needed")
 
 func (s *Store) getPiped(ctx context.Context, key string, flags []string, read func(io.Reader)) error {
-	p := s.commandFor(ctx, []string{key}, "cat", s.at(""))
-	p.Args = append(p.Args, flags...)
-	err := p.read(func(out io.Reader) error {
-		content := bufio.NewReader(out)
-		if _, err := content.Peek(1); err == nil { // rclone prints nothing for a missing object
-			read(content)
-		}
-		if _, err := content.Peek(1); err == nil {
-			return errUnread
-		}
-		return nil
-	})
-	if errors.Is(err, errUnread) {
-		return nil
+	out, in := io.Pipe()
+	result := make(chan error, 1)
+	go func() {
+		err := s.download(ctx, key, flags, in)
+		in.CloseWithError(err)
+		result <- err
+	}()
+	content := bufio.NewReader(out)
+	if _, err := content.Peek(1); err == nil { // rclone prints nothing for a missing object
+		read(content)
 	}
-	return ignoreAbsent(err)
+	out.CloseWithError(errUnread)
+	if err := <-result; !errors.Is(err, errUnread) {
+		return err
+	}
+	return nil
+}
+
+// download writes an object to w. It resumes after every failure that follows some progress, which rclone does not do
+// before 1.63.
+func (s *Store) download(ctx context.Context, key string, flags []string, w io.Writer) (err error) {
+	var offset int64
+	for resume := true; resume; {
+		err = retry(ctx, func() error {
+			p := s.commandFor(ctx, []string{key}, "cat", s.at(""), fmt.Sprint("--offset=", offset))
+			p.Args = append(p.Args, flags...)
+			var n int64
+			err := p.read(func(out io.Reader) (err error) {
+				n, err = io.Copy(w, out)
+				return err
+			})
+			offset += n
+			resume = err != nil && n > 0 && !errors.Is(err, errUnread)
+			if resume {
+				return nil
+			}
+			return ignoreAbsent(err)
+		})
+	}
+	if errors.Is(err, errCutShort) && s.inLastEncryptedBlock(ctx, key, offset) {
+		return fmt.Errorf("%w: %w", err, objects.ErrUndecryptable)
+	}
+	return err
 }
