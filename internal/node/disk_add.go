@@ -38,7 +38,10 @@ func (n *Node) tryAddDisk(ctx context.Context, r *wire.AddDisk, reply *wire.AddD
 	if err != nil {
 		return err
 	}
-	if err := n.dir.Update(func(id *datadir.Identity) bool { return id.MarkRetired(facts) }); err != nil {
+	if err := n.dir.Update(func(id *datadir.Identity) bool {
+		released := id.StopAwaiting(path, facts)
+		return id.MarkRetired(facts) || released
+	}); err != nil {
 		return err
 	}
 	if text := datadir.CreationWarning(n.cfg.Data, path); text != "" {

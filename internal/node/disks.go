@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -77,8 +78,8 @@ func (s *diskSet) configOf(d datadir.Disk) blockd.DiskConfig {
 	c := blockd.DiskConfig{
 		Path: d.Path, Class: d.Class, Device: datadir.DeviceOf(s.dir.Path(), d.Path), Refuse: s.copies[d.Path],
 	}
-	if c.Refuse == nil {
-		c.Want, c.Refuse = eggs.DiskID(want), d.Refusal(s.dir.Path())
+	if id := s.dir.Identity(); c.Refuse == nil && !id.Displaced(d) {
+		c.Want, c.Refuse = eggs.DiskID(want), cmp.Or(id.CheckAwaited(d), d.Refusal(s.dir.Path()))
 	}
 	return c
 }
@@ -92,7 +93,7 @@ func (s *diskSet) open(conf blockd.Config) (_ *blockd.Server, err error) {
 	return s.blocks, err
 }
 
-// rememberIDs writes the ids of newly formatted disks, and the mount points of all served ones, into the identity.
+// rememberIDs writes the ids of formatted and adopted disks, and the mount points of all, into the identity.
 func (s *diskSet) rememberIDs() error {
 	served := s.blocks.Disks()
 	return s.dir.Update(func(id *datadir.Identity) (changed bool) {
@@ -106,6 +107,9 @@ func (s *diskSet) rememberIDs() error {
 			}
 			if id.Disks[i].ID == "" {
 				id.Disks[i].ID, id.Disks[i].Vacated, changed = eggs.DiskID(st.Id).String(), false, true
+			}
+			if adopted := eggs.DiskID(st.Id).String(); id.Lineage != nil && adopted != id.Disks[i].ID {
+				changed = id.MatchDisks(map[string]string{st.Path: adopted}, s.event) || changed
 			}
 		}
 		return changed

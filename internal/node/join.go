@@ -67,13 +67,14 @@ func (n *Node) trySeeds(seeds []string) (answers []seedAnswer, err error) {
 	for _, addr := range seeds {
 		a := n.askSeed(n.ctx, addr)
 		if a.cluster != 0 {
-			var lineage *datadir.Lineage
+			var seed *wire.NodeStatus
 			if a.err = n.checkSeedsAgree(seeds, addr, a.cluster); a.err == nil {
-				lineage, a.err = n.askLineage(addr, a.cluster)
+				seed, a.err = n.askLineage(addr, a.cluster)
 			}
 			if a.err == nil {
 				return nil, n.dir.Update(func(id *datadir.Identity) bool {
-					id.Cluster, id.Lineage = a.cluster.String(), lineage
+					id.Cluster = a.cluster.String()
+					id.InheritLineage(seed.Lineage, seed.Facts)
 					return true
 				})
 			}
@@ -169,9 +170,9 @@ func (n *Node) hello() *wire.Hello {
 	return h
 }
 
-// askLineage asks the seed that has named the cluster for its lineage. A joining node needs it before it opens its
-// disks.
-func (n *Node) askLineage(seed string, cluster eggs.ClusterID) (*datadir.Lineage, error) {
+// askLineage returns the status of the seed that has named the cluster. A joining node needs its lineage, and after a
+// restore its facts, before it opens its disks.
+func (n *Node) askLineage(seed string, cluster eggs.ClusterID) (*wire.NodeStatus, error) {
 	st, err := n.prober().StatusAt(n.ctx, seed)
 	switch {
 	case err != nil:
@@ -180,8 +181,10 @@ func (n *Node) askLineage(seed string, cluster eggs.ClusterID) (*datadir.Lineage
 		return nil, eggs.E("node.Join", eggs.Unavailable, seed+" has changed its cluster")
 	case st.Lineage.GetDrill():
 		return nil, eggs.E("node.Join", eggs.WrongCluster, seed+" is a restore drill, which no node can join")
+	case st.Lineage != nil && st.Facts.GetCluster() == 0:
+		return nil, eggs.E("node.Join", eggs.Unavailable, seed+" does not know the restored cluster's disks yet")
 	}
-	return datadir.LineageOf(st.Lineage), nil
+	return st, nil
 }
 
 var errSuperseded = errors.New("keep the folder, which may have newer metadata than the backup, and see restore.md " +

@@ -2,6 +2,8 @@ package node
 
 import (
 	"errors"
+	"os"
+	"slices"
 	"testing"
 
 	"eggsfs/eggs"
@@ -28,4 +30,35 @@ func TestRefusedAdoptionEndsStart(t *testing.T) {
 			t.Errorf("while the old cluster answers: %v, %v", ok, err)
 		}
 	})
+}
+
+// TestDisksMountedAfterRestore: a restored node formatted a bare mount point, and then refused the real disk there.
+// The backup names the path a. It lacks b, whose disk was added later.
+func TestDisksMountedAfterRestore(t *testing.T) {
+	dir := t.TempDir()
+	a, b := dir+"/a", dir+"/b"
+	require.NoError(t, os.Mkdir(a, 0o755))
+	want := []string{formatDisk(t, a+".real", 1), formatDisk(t, b+".real", 1)}
+	cfg := Config{Data: dir + "/data", Disks: []Disk{{Path: a}, {Path: b}}}
+	n, err := openDataDir(t, cfg)
+	require.NoError(t, err)
+	edit(t, n, func(id *datadir.Identity) {
+		id.InheritLineage(&wire.Lineage{Ancestors: []uint64{1}, Disks: []uint64{7}},
+			&wire.Facts{RetireAfterNs: -2, Disks: []*wire.DiskFact{{Id: 7, Path: a}}})
+		id.LogExists = true
+	})
+	n = withDisks(t, cfg)
+	if _, err := n.disks.attach(t.Context(), datadir.Disk{Path: a}); err == nil || !missingFile(a+"/identity") {
+		t.Fatalf("the bare mount point was formatted: %v", err)
+	}
+	require.NoError(t, errors.Join(os.Remove(a), os.Rename(a+".real", a), n.disks.openLate(t.Context())))
+	if got := servedIDs(n); got[0] != want[0] || got[1] == "" {
+		t.Fatalf("served %q, want %s and a new disk", got, want[0])
+	}
+	n.blocks.Close()
+	require.NoError(t, errors.Join(os.RemoveAll(b), os.Rename(b+".real", b)))
+	n = withDisks(t, cfg)
+	if id := n.dir.Identity(); !slices.Equal(servedIDs(n), want) || id.Disks[1].ID != want[1] || len(id.Absent) != 1 {
+		t.Errorf("served %q, want %q; recorded %+v, absent %+v", servedIDs(n), want, id.Disks, id.Absent)
+	}
 }

@@ -12,12 +12,15 @@ import (
 )
 
 // Lineage is wire.Lineage as node.json has it, with ids in hexadecimal. It is nil unless the cluster was restored, and
-// never changes.
+// only Awaited changes.
 type Lineage struct {
 	Ancestors []string `json:"ancestors"`
 	Addresses []string `json:"addresses"`
 	Disks     []string `json:"disks"`
 	Drill     bool     `json:"drill,omitempty"`
+
+	// Awaited has the paths that this node does not format, see CheckAwaited. Released binaries drop it.
+	Awaited []string `json:"awaited,omitempty"`
 }
 
 // LineageOf converts a lineage, which may be nil.

@@ -45,9 +45,7 @@ func DiskAdopter(
 // adopt accepts a disk of an ancestor, and one that the backup names: that may belong to an earlier restore by now. It
 // does not take back a disk that a later restore has taken from this node.
 func (a *adopter) adopt(d disk.Identity) (bool, error) {
-	inherited := slices.Contains(a.lineage.Ancestors, d.Cluster.String()) ||
-		slices.Contains(a.lineage.Disks, d.Disk.String())
-	if !inherited || slices.Contains(a.served, d.Disk.String()) {
+	if !a.lineage.Inherits(d) || slices.Contains(a.served, d.Disk.String()) {
 		return false, nil
 	}
 	_, err, _ := a.probes.Do("", func() (any, error) {

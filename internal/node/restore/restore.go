@@ -115,6 +115,7 @@ type restorer struct {
 type restorePlan struct {
 	generation cdc.Generation
 	notes      []string
+	disks      []*wire.DiskFact // of the backup; none for a drill
 }
 
 // planRestore reads the backup, rewinds it, and checks that it may be restored. It changes nothing on the disk.
@@ -145,7 +146,7 @@ func (r *restorer) planRestore(f *os.File, o Options) (*restorePlan, error) {
 		note := fmt.Sprintf("this is a drill, with a key of its own in %s; start it with: eggsnode --data %s",
 			keys.keyFile, r.cfg.Data)
 		err := cmp.Or(datadir.CheckDrill(r.cfg, datadir.LineageOf(gen.Lineage)), prepareDrill(r.cfg))
-		return &restorePlan{gen, []string{note}}, err
+		return &restorePlan{gen, []string{note}, nil}, err
 	}
 	if keys.keyID, err = r.loadProbeKey(keys.keyFile); err != nil {
 		return nil, err
@@ -160,7 +161,7 @@ func (r *restorer) planRestore(f *os.File, o Options) (*restorePlan, error) {
 	}
 	revoke, keyNotes := keys.decide()
 	gen.Revoke = revoke
-	return &restorePlan{gen, append(notes, keyNotes...)}, nil
+	return &restorePlan{gen, append(notes, keyNotes...), records.Disks}, nil
 }
 
 func (r *restorer) restoredKeyFile() string {
@@ -220,6 +221,7 @@ func (r *restorer) restoredIdentity(plan *restorePlan) error {
 	// Binaries of earlier protocols know no lineage, and must refuse the directory.
 	id.Cluster, id.Protocol = plan.generation.Cluster.String(), wire.MaxVersion
 	id.Lineage = datadir.LineageOf(plan.generation.Lineage)
+	id.Lineage.Awaited = id.Lineage.AwaitedPaths(plan.disks, true)
 	r.identity = id
 	if err := setup.Apply(r.ctx, id); err != nil {
 		return err
