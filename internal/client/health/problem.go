@@ -24,12 +24,16 @@ const (
 	CodeFsckIncomplete  = "fsck-incomplete"
 	CodeLeakedBlocks    = "leaked-blocks"
 	CodeGCFailing       = "gc-failing"
+
+	CodeVerifyFailed       = "verify-failed"
+	CodeRestoreUnconfirmed = "restore-unconfirmed"
 )
 
 // WarningCodes lists the codes of all warnings.
 var WarningCodes = []string{
 	CodeLowSpace, CodeVolumeNearLimit, CodeNoBackups, CodeDisksFillUp, CodeDiskSlow, CodeFlapping, CodeRequestsFail,
 	CodeMirrorAbandoned, CodeStoreCopyStale, CodeFsckIncomplete, CodeLeakedBlocks, CodeGCFailing,
+	CodeVerifyFailed, CodeRestoreUnconfirmed,
 }
 
 // problemKey is the code and the subject of a wire.Problem.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"eggsfs/client"
@@ -12,6 +13,7 @@ import (
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/cut"
 	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )
@@ -108,6 +110,8 @@ type check struct {
 	report *Report
 	state  *state
 
+	unconfirmed bool // the cluster was restored, and nobody has confirmed that
+
 	snapshot *client.Snapshot // nil while there is none
 	tree     *tree            // what was read of it; nil if some shards were read from another one
 }
@@ -117,9 +121,22 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	k := newCheck(ctx, cfg)
 	err := k.run(ctx)
 	k.dropSnapshot()
+	k.withholdRepairAdvice()
 	slices.SortStableFunc(k.report.Faults, func(a, b *Fault) int { return cmp.Compare(a.Invariant, b.Invariant) })
 	k.report.Seconds = time.Since(k.began).Seconds()
 	return k.report, err
+}
+
+// afterRestore replaces the advice to repair, since every repair also erases leaked blocks.
+const afterRestore = "repair nothing until the restore is confirmed: a newer backup may need the leaked blocks " +
+	"(docs/runbook/restore.md)"
+
+func (k *check) withholdRepairAdvice() {
+	for _, f := range k.report.Faults {
+		if k.unconfirmed && strings.HasPrefix(f.Advice, "--repair") {
+			f.Advice = afterRestore
+		}
+	}
 }
 
 func newCheck(ctx context.Context, cfg Config) *check {
@@ -236,15 +253,16 @@ func (k *check) shards(ctx context.Context) error {
 	if k.state.Next == 0 {
 		parts, k.tree = parts|partTree, newTree(k.temp)
 	}
+	facts, err := k.facts(ctx)
+	if err != nil {
+		return err
+	}
+	k.unconfirmed = safety.RestoreUnconfirmed(facts)
 	var disks *disks
 	if !k.cfg.Trees {
-		facts, err := k.facts(ctx)
-		if err != nil {
-			return err
-		}
 		parts, disks = parts|partBlocks, k.openDisks(facts, k.c.Routes())
 	}
-	err := k.eachShard(ctx, k.snapshot, k.state.Next, parts, func(s eggs.ShardID, p *shardSurvey) error {
+	err = k.eachShard(ctx, k.snapshot, k.state.Next, parts, func(s eggs.ShardID, p *shardSurvey) error {
 		if k.tree != nil {
 			k.tree.add(p.tree)
 		}

@@ -121,6 +121,9 @@ func (f *Fault) findings() (all []*wire.Problem) {
 		p.Code = health.CodeLeakedBlocks
 		p.Doing = "they only take space, and 'eggs fsck --repair' erases them (docs/runbook/check.md)"
 	}
+	if f.Advice == afterRestore {
+		p.Doing = afterRestore
+	}
 	return append(all, p)
 }
 

@@ -16,6 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/maintenance/fsck"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/safety"
 	"eggsfs/internal/node"
@@ -207,11 +208,30 @@ func TestRestoreReportsErasedFiles(t *testing.T) {
 	}
 }
 
-// TestRestoreIsHeld: a restored cluster pauses what erases blocks, until the operator confirms the restore.
+// TestRestoreIsHeld: a restored cluster pauses what erases blocks, until the operator confirms the restore. fsck
+// advised to erase the blocks that a newer backup may need.
 func TestRestoreIsHeld(t *testing.T) {
 	needs.Time(t)
 	w := start(t)
-	w.restored(w.backup())
+	safe := w.backup()
+	w.file(eggs.Root, "later", 60_000)
+	w.restored(safe)
+	expectRepairAdvice := func(want bool) {
+		t.Helper()
+		r, err := fsck.RunAndRecord(w.ctx, fsck.Config{Client: w.c}, false)
+		w.must(err)
+		st, err := w.c.ClusterStatus(w.ctx)
+		w.must(err)
+		if len(r.Faults) != 1 {
+			t.Fatalf("the faults are %v", faults(r))
+		}
+		for _, text := range []string{r.Faults[0].Advice, fmt.Sprint(st.Notes)} {
+			if strings.Contains(text, "--repair") != want {
+				t.Errorf("the advice is %q", text)
+			}
+		}
+	}
+	expectRepairAdvice(false)
 	heldFor := func() time.Duration {
 		facts, err := clusterfacts.Fetch(w.ctx, w.c)
 		w.must(err)
@@ -228,4 +248,5 @@ func TestRestoreIsHeld(t *testing.T) {
 	if got := heldFor(); got != 0 {
 		t.Errorf("held for %v after retire-after=never", got)
 	}
+	expectRepairAdvice(true)
 }

@@ -13,3 +13,7 @@ func HeldUntil(f *wire.Facts, now eggs.Time) eggs.Time {
 	}
 	return 0
 }
+
+// RestoreUnconfirmed reports whether the cluster was restored, and retire-after has not been set since. That outlasts
+// the hold.
+func RestoreUnconfirmed(f *wire.Facts) bool { return f.GetRetireAfterNs() < -1 }
