@@ -40,9 +40,10 @@ func mirrorVerifyCommand(o *options) *cobra.Command {
 		Args: args(cobra.ExactArgs(1)),
 		Long: `verify compares the two snapshots of the last round: names, attributes, ACLs, hard links, holes,
 and the stored checksums of the contents. It reads one page of the replica's blocks to see that
-they exist, and asks the source which files it has lost. It changes nothing, and
+they exist, and asks the source which files it has lost. It changes no file, and
 'eggs mirror run' may go on meanwhile. It prints a line for each difference, and fails with exit
 code 1 if there is one. With -o json each line is an object, and the last one has the totals.
+After a difference, the status warns until verify finds none.
 
 ` + exitCodes,
 		Example: "  eggs mirror verify /dr/ann --source-key-file ann.key",
@@ -67,11 +68,14 @@ func (o *options) verifyMirror(ctx context.Context, c *client.Client, p, keyFile
 	stop := logProgress(ctx, o, func(took time.Duration) string {
 		return quoted(p) + ": comparing for " + display.Age(took)
 	})
-	r, err := mirror.Verify(ctx, mirror.Config{Source: source, Replica: c, Volume: eggs.InodeID(m.Volume)},
-		func(d mirror.Difference) { o.printMirrorDifference(replicaPath(p, d.Path), d) })
+	cfg := mirror.Config{Source: source, Replica: c, Volume: eggs.InodeID(m.Volume)}
+	r, err := mirror.Verify(ctx, cfg, func(d mirror.Difference) { o.printMirrorDifference(replicaPath(p, d.Path), d) })
 	stop()
 	if err != nil {
 		return mirrorError(p, err)
+	}
+	if err := r.Record(ctx, cfg); err != nil {
+		o.say("the result could not be recorded for the status: %s", userMessage(err))
 	}
 	asOf := timeUnlessZero(r.Time)
 	if o.json() {

@@ -56,6 +56,7 @@ func TestPromoteWithLostFile(t *testing.T) {
 	b.run(exitOK, "mirror run /v --once"+a.key)
 	b.lose("f")
 	b.run(exitFailure, "mirror verify /v"+a.key, "/v/f: content: readable at the source, lost at the replica")
+	b.run(exitOK, "snapshot list /v", "failed-mirror-verify")
 	b.run(exitFailure, "mirror promote /v", `cannot read 1 file of its last round: "/f"`, "--force")
 	b.run(exitFailure, "mkdir /v/d", "read-only")
 	b.run(exitOK, "mirror promote --force /v", "/v/f: the replica cannot read the version of that round")

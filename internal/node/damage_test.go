@@ -85,3 +85,19 @@ func TestStaleCopies(t *testing.T) {
 		t.Errorf("the warnings are %v", got)
 	}
 }
+
+// TestMarkerWarnings: incomplete copies and failed verifications never reached the status.
+func TestMarkerWarnings(t *testing.T) {
+	for name, want := range map[string]string{
+		"store-copy-incomplete.j": "store-copy-stale", "store-copy-damaged.j": "verify-failed",
+		"failed-mirror-verify": "verify-failed", "other.j": "",
+	} {
+		got := ""
+		for _, w := range markerWarnings([]*wire.NamedSnapshot{{Name: name}}) {
+			got += w.Code
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,7 @@ func (n *Node) warnings(st *wire.NodeStatus) (all []*wire.Problem) {
 	if c := n.replicas.cdc.Load(); c != nil && n.replicas.leadsCDC() {
 		snapshots, _ := c.LocalSnapshots()
 		all = append(all, staleCopies(snapshots, n.clock.Now())...)
+		all = append(all, markerWarnings(snapshots)...)
 	}
 	if p := backupProblem(display.ShortID(n.id), st.Backup, time.Now()); p != nil && !n.hasBackupDir() {
 		all = append(all, p)
@@ -38,12 +40,40 @@ func (n *Node) warnings(st *wire.NodeStatus) (all []*wire.Problem) {
 	return all
 }
 
-const (
-	// maxCopyAge is the age at which a copy in an object store is stale. A daily job may fail once.
-	maxCopyAge = 3 * 24 * time.Hour
-	// staleCopiesShown bounds the status, since any client key can create such snapshots.
-	staleCopiesShown = 20
-)
+// staleCopiesShown bounds the status, since any client key can create such snapshots.
+const staleCopiesShown = 20
+
+// markerWarnings returns the warnings that jobs have left as snapshots.
+func markerWarnings(snapshots []*wire.NamedSnapshot) (all []*wire.Problem) {
+	for _, s := range snapshots {
+		_, job, _ := strings.Cut(s.Name, ".")
+		root := eggs.InodeID(s.Root)
+		switch {
+		case len(all) == staleCopiesShown:
+			return all
+		case strings.HasPrefix(s.Name, health.MarkerCopyIncomplete):
+			all = append(all, &wire.Problem{
+				Code: health.CodeStoreCopyStale, Subject: root.String() + ":" + display.Quote(job),
+				What:  fmt.Sprintf("the copy of job %s in an object store keeps leaving files out", display.Quote(job)),
+				Doing: "exceptions.txt in the store has the files and the causes; the store may be full",
+			})
+		case strings.HasPrefix(s.Name, health.MarkerCopyDamaged):
+			all = append(all, &wire.Problem{
+				Code: health.CodeVerifyFailed, Subject: root.String() + ":" + display.Quote(job),
+				What:  fmt.Sprintf("the copy of job %s in an object store has failed verification", display.Quote(job)),
+				Doing: "damaged.txt in the store lists the objects; a run with --resync replaces them",
+			})
+		case s.Name == health.MarkerReplicaDiffers:
+			all = append(all, &wire.Problem{
+				Code: health.CodeVerifyFailed, Subject: root.String(),
+				What: fmt.Sprintf("the mirror in volume %s has failed verification", root),
+				Doing: "'eggs snapshot list' shows its path beside " + s.Name + "; 'eggs mirror verify' lists the " +
+					"differences, and ends this warning when there are none",
+			})
+		}
+	}
+	return all
+}
 
 // copySnapshot matches the snapshots of package storecopy, and captures the job's name.
 var copySnapshot = regexp.MustCompile(`^rclone-(.+)-\d{8}T\d{6}\.\d{9}Z$`)
@@ -53,7 +83,7 @@ var copySnapshot = regexp.MustCompile(`^rclone-(.+)-\d{8}T\d{6}\.\d{9}Z$`)
 func staleCopies(snapshots []*wire.NamedSnapshot, now eggs.Time) (all []*wire.Problem) {
 	age := func(s *wire.NamedSnapshot) time.Duration { return time.Duration(int64(now) - s.Time) }
 	old := slices.DeleteFunc(slices.Clone(snapshots), func(s *wire.NamedSnapshot) bool {
-		return s.Hold == wire.NamedSnapshot_NONE || age(s) <= maxCopyAge || !copySnapshot.MatchString(s.Name)
+		return s.Hold == wire.NamedSnapshot_NONE || age(s) <= health.MaxCopyAge || !copySnapshot.MatchString(s.Name)
 	})
 	slices.SortFunc(old, func(a, b *wire.NamedSnapshot) int { return cmp.Compare(a.Time, b.Time) })
 	for _, s := range old[:min(len(old), staleCopiesShown)] {

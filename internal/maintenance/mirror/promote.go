@@ -134,7 +134,8 @@ func (r *replica) removeOtherRounds(ctx context.Context) error {
 	pairs := pairsOf(m, pairPrefix(location{m.SourceCluster, eggs.InodeID(m.SourceRoot)}, r.location()))
 	all, err := r.c.NamedSnapshots(ctx, r.volume)
 	for _, s := range all {
-		if err == nil && isOfPair(s.Name, pairs) && s.Name != m.Base && s.Key == "" && !s.Held {
+		ofMirror := isOfPair(s.Name, pairs) || isMarker(s)
+		if err == nil && ofMirror && s.Name != m.Base && s.Key == "" && !s.Held {
 			err = remove(r.w.Context(ctx), r.c, s)
 		}
 	}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"slices"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/wire"
 )
@@ -58,6 +60,21 @@ func Verify(ctx context.Context, cfg Config, found func(Difference)) (VerifyRepo
 	})
 	return report, fail("Verify", err)
 }
+
+// Record has the status of the replica's cluster warn of differences, until a report without any is recorded.
+func (r VerifyReport) Record(ctx context.Context, cfg Config) error {
+	all, err := cfg.Replica.NamedSnapshots(ctx, cfg.Volume)
+	marker, marked := findSnapshot(all, isMarker)
+	switch {
+	case marked && r.Differences == 0:
+		err = cfg.Replica.RemoveSnapshot(ctx, marker)
+	case !marked && r.Differences > 0:
+		_, err = cfg.Replica.MakeSnapshot(ctx, cfg.Volume, health.MarkerReplicaDiffers, client.SnapshotOptions{})
+	}
+	return err
+}
+
+func isMarker(s client.NamedSnapshot) bool { return s.Name == health.MarkerReplicaDiffers }
 
 // lastRound returns the base, and its failed paths.
 func lastRound(ctx context.Context, cfg Config) (base, []string, error) {

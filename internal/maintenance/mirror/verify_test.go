@@ -117,3 +117,27 @@ func TestVerifyOutlivesItsRound(t *testing.T) {
 		}
 	})
 }
+
+// TestDifferencesAreMarked: a failed verification left only an exit code. Its marker outlasts rounds, and ends with a
+// success or a promotion.
+func TestDifferencesAreMarked(t *testing.T) {
+	onSites(t, func(a, b *site) {
+		expect := func(want bool) {
+			b.Helper()
+			all, err := b.c.NamedSnapshots(b.Context(), b.root)
+			if err != nil || slices.ContainsFunc(all, isMarker) != want {
+				b.Fatalf("the snapshots are %v, want a marker: %v; %v", all, want, err)
+			}
+		}
+		m := b.start(b.config(a))
+		b.round(m)
+		for _, n := range []int64{0, 1, 1, 0, 1} {
+			require.NoError(b, VerifyReport{Differences: n}.Record(b.Context(), b.config(a)))
+			_, err := m.Round(b.Context())
+			require.NoError(b, err)
+			expect(n > 0)
+		}
+		b.promote()
+		expect(false)
+	})
+}

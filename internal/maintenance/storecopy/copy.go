@@ -100,6 +100,11 @@ func Copy(ctx context.Context, job Job) (Record, error) {
 	if err == nil {
 		err = r.copyPresent(ctx)
 	}
+	if err == nil {
+		if err := r.updateMarkers(ctx); err != nil {
+			r.sayf("the cluster's warnings about this copy could not be updated: %s", display.ErrorText(err))
+		}
+	}
 	if errors.Is(err, manifest.ErrDamaged) {
 		err = refuse("%v. If the source is intact, run with --resync, which writes a new one", err)
 	}

@@ -11,7 +11,7 @@
 //	next/           during a run: the objects that will replace some in tree/
 //	held/           former objects, among which may be the last copy of a file that has failed (held.go)
 //	exceptions.txt  the manifest's problems, for people
-//	damaged.txt     the keys that Verify has rejected, for the next resync
+//	damaged.txt     the keys that Verify has rejected, for the next resync and the status (markers.go)
 //
 // # A run
 //

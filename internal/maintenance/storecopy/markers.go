@@ -1,0 +1,38 @@
+package storecopy
+
+import (
+	"context"
+	"slices"
+
+	"eggsfs/client"
+	"eggsfs/internal/client/health"
+)
+
+// markerLife frees the markers of a job that has stopped. By then the status reports the copy as stale.
+const markerLife = 2 * health.MaxCopyAge
+
+// updateMarkers tells the cluster's status what is wrong with the copy after a finished run.
+func (r *run) updateMarkers(ctx context.Context) error {
+	behind := r.record.Snapshot.DataTime().Sub(r.record.AgesFrom())
+	if err := r.setMarker(ctx, health.MarkerCopyIncomplete, behind > health.MaxCopyAge); err != nil {
+		return err
+	}
+	rejected, err := readRejections(ctx, r.Store)
+	if err != nil {
+		return err
+	}
+	return r.setMarker(ctx, health.MarkerCopyDamaged, len(rejected) > 0)
+}
+
+// setMarker creates or removes a marker. It replaces one that is still wanted, so that it retains no old files.
+func (r *run) setMarker(ctx context.Context, prefix string, wanted bool) error {
+	all, err := r.Cluster.NamedSnapshots(ctx, r.Root)
+	name := prefix + r.Name
+	if i := slices.IndexFunc(all, func(s client.NamedSnapshot) bool { return s.Name == name }); i >= 0 {
+		err = r.Cluster.RemoveRoutineSnapshot(ctx, all[i])
+	}
+	if err == nil && wanted {
+		_, err = r.Cluster.MakeSnapshot(ctx, r.Root, name, client.SnapshotOptions{ExpireAfter: markerLife})
+	}
+	return err
+}
