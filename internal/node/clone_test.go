@@ -188,7 +188,7 @@ func TestOwnClientIsNoClone(t *testing.T) {
 		})
 		require.NoError(t, err)
 		conn.Close()
-		if n.clones.probe(t.Context(), n.Addr()) || len(n.failed) > 0 {
+		if n.clones.probe(t.Context(), n.Addr()) || len(n.failure.cause) > 0 {
 			t.Fatal("the node takes itself for a clone")
 		}
 	})

@@ -10,14 +10,19 @@ import (
 
 // lifecycle has the goroutines and the open parts of a node, and ends them.
 type lifecycle struct {
-	started   time.Time
-	ctx       context.Context // ends when the node begins to close
-	cancel    context.CancelFunc
-	wg        sync.WaitGroup
-	closers   []func()
-	closing   sync.Once
-	failed    chan error // holds why this node must stop
-	hasFailed atomic.Bool
+	started time.Time
+	ctx     context.Context // ends when the node begins to close
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
+	closers []func()
+	closing sync.Once
+	failure failure
+}
+
+// failure is why a node must stop.
+type failure struct {
+	cause    chan error
+	happened atomic.Bool // also after cause was received
 }
 
 // background runs f until the node closes.
@@ -29,12 +34,12 @@ func (l *lifecycle) background(f func(context.Context)) {
 func (l *lifecycle) onClose(f func()) { l.closers = append(l.closers, f) }
 
 // Failed gets the error because of which this node must stop, such as that it was removed from the cluster.
-func (l *lifecycle) Failed() <-chan error { return l.failed }
+func (l *lifecycle) Failed() <-chan error { return l.failure.cause }
 
 func (l *lifecycle) fail(err error) {
-	l.hasFailed.Store(true)
+	l.failure.happened.Store(true)
 	select {
-	case l.failed <- err:
+	case l.failure.cause <- err:
 	default: // one reason is enough
 	}
 }

@@ -93,7 +93,7 @@ func newNode(cfg Config) *Node {
 	n.events.admin = adminlog.New(n.log, func(ctx context.Context, dir eggs.InodeID) (string, error) {
 		return n.client.PathOf(ctx, dir)
 	})
-	n.started, n.failed = time.Now(), make(chan error, 1)
+	n.started, n.failure.cause = time.Now(), make(chan error, 1)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.limits = &volumeLimits{ctx: n.ctx, stat: n.statVolume, local: n.replicas.localVolume}
 	n.tasks.attempts.event = n.events.add

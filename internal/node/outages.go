@@ -20,7 +20,7 @@ func (n *Node) watchOutages(ctx context.Context) {
 			check(record.Observe(disks, n.clock.Now()))
 		}
 	}
-	if !n.hasFailed.Load() {
+	if !n.failure.happened.Load() {
 		check(record.Stop())
 	}
 }

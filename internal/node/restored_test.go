@@ -26,7 +26,7 @@ func TestRefusedAdoptionEndsStart(t *testing.T) {
 			id.Lineage = datadir.LineageOf(&wire.Lineage{Ancestors: []uint64{1}, Addresses: []string{old.Nodes[0].Addr}})
 		})
 		ok, err := n.diskAdopter()(disk.Identity{Disk: 7, Cluster: 1})
-		if ok || !errors.Is(err, eggs.InUse) || len(n.failed) == 0 {
+		if ok || !errors.Is(err, eggs.InUse) || len(n.failure.cause) == 0 {
 			t.Errorf("while the old cluster answers: %v, %v", ok, err)
 		}
 	})

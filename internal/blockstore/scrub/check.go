@@ -13,8 +13,8 @@ const (
 	restartTime = 15 * time.Minute
 	// fewSeeks is the size of a disk up to which the shards list its blocks within seconds.
 	fewSeeks = 100_000
-	// namesPerSeek is how many names of blocks a directory has in a page.
-	namesPerSeek = 128
+	// namesPerPage is how many names of blocks a directory has in a page.
+	namesPerPage = 128
 )
 
 // check finds the blocks that the disk has lost while it was not open, as by a crash or a repair of its file system. It
@@ -33,7 +33,7 @@ func (s *Scrubber) pace(ctx context.Context, blocks int) error {
 	if blocks == 0 {
 		return nil
 	}
-	return s.cfg.Queue.Wait(ctx, diskqueue.Repair, diskqueue.Cost{Seeks: int64(1 + blocks/namesPerSeek)})
+	return s.cfg.Queue.Wait(ctx, diskqueue.Repair, diskqueue.Cost{Seeks: int64(1 + blocks/namesPerPage)})
 }
 
 // setStopped replaces state.Stopped on the disk, and returns its previous value.

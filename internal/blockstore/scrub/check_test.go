@@ -56,7 +56,7 @@ func TestCheck(t *testing.T) {
 // TestCheckIsPaced: the listing of a hard disk takes its time from repair's share.
 func TestCheckIsPaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, queue := newWorld(100*namesPerSeek), diskqueue.New()
+		w, queue := newWorld(100*namesPerPage), diskqueue.New()
 		queue.SetRate(diskqueue.Repair, diskqueue.Rate{Bytes: diskqueue.SeekBytes, Spinning: true})
 		began := time.Now()
 		for range 2 {

@@ -117,7 +117,8 @@ func (e *diagnosis) lacksSpaceToRebuild(class uint32) (node uint64, short bool) 
 	if len(used) < 3 || len(policy) == 0 {
 		return 0, false
 	}
-	node = slices.MaxFunc(slices.Sorted(maps.Keys(used)), func(a, b uint64) int { return cmp.Compare(used[a], used[b]) })
+	nodes := slices.Sorted(maps.Keys(used))
+	node = slices.MaxFunc(nodes, func(a, b uint64) int { return cmp.Compare(used[a], used[b]) })
 	parity := policy[len(policy)-1].Parity
 	need, parts := used[node], uint64(1)
 	if (len(used)-1)*int(parity.P) < parity.Blocks() {

@@ -48,7 +48,9 @@ func (t *test) String() string { return t.dir + "." + t.name }
 // load orders the tests; the least is next. So each runs once, and then gets time in proportion to the square root of
 // a run's length. Equal time would starve the clusters, and equal runs the simulations.
 func (t *test) load() float64 {
-	if t.runs == 0 {
+	if t.started == 0 && t.isSeries {
+		return -1
+	} else if t.runs == 0 {
 		return float64(t.started) * math.MaxInt32
 	}
 	load := float64(t.started) * math.Sqrt(t.spent.Seconds()/float64(t.runs))
