@@ -38,9 +38,13 @@ func (c *Client) widen(ctx context.Context, b *BlockSpan) error {
 		return err
 	}
 	return c.reencode(ctx, b, l, func(s *blockswap.Swap) {
-		s.Scratch.AnyFreeSpace = true
 		for _, d := range c.Routes().GetDisks() {
-			if d.Free < uint64(l.BlockSize()) && !b.isOn(d.Id) && len(s.Avoid) < blockswap.MaxAvoid {
+			if d.Free >= 2*uint64(l.BlockSize()) { // a block also has a header and checksums
+				continue
+			}
+			if b.isOn(d.Id) {
+				s.Scratch.AnyFreeSpace = true
+			} else if d.Free < uint64(l.BlockSize()) && len(s.Avoid) < blockswap.MaxAvoid {
 				s.Avoid = append(s.Avoid, eggs.DiskID(d.Id))
 			}
 		}

@@ -47,7 +47,8 @@ What a named snapshot retains stays: gc frees the rest, names the snapshots, and
 The old versions of a file with hard links belong to all of its names. --now frees them only
 if none of its names, current or retained, is outside the given paths.
 
-gc fails if it has to leave a file, as when a disk with one of its blocks is read-only or down.
+A disk that is read-only or down keeps its blocks until it works again. gc frees the other disks,
+and counts those blocks as deferred. It fails if it has to leave a file.
 
 ` + exitCodes,
 		Example: "  rm -r /mnt/scratch/run7 && eggs gc --now /scratch/run7",

@@ -109,7 +109,7 @@ func TestCloneIsRefusedAtStart(t *testing.T) {
 			c.run(c.original)
 			wantCloneError(t, c.clone.refuseClone(), "already running at "+originalHost)
 			wantCloneError(t, c.take(c.config(cloneHost)).refuseClone(), "already running at "+originalHost)
-			if len(c.original.failed) > 0 {
+			if len(c.original.failure.cause) > 0 {
 				t.Fatal("the original ends")
 			}
 		},
@@ -166,9 +166,9 @@ func TestLaterCloneEnds(t *testing.T) {
 			} else {
 				go c.clone.watchClones(t.Context())
 			}
-			wantCloneError(t, <-c.clone.failed, "also running at "+originalHost)
+			wantCloneError(t, <-c.clone.failure.cause, "also running at "+originalHost)
 			wait.Until(t, "the original reports the clone", func() bool { return c.original.clones.seen.Load() != 0 })
-			if len(c.original.failed) > 0 {
+			if len(c.original.failure.cause) > 0 {
 				t.Fatal("the original ends")
 			}
 		})

@@ -116,7 +116,9 @@ func (f *Dir) open(o Options) error {
 	case err != nil:
 		return err
 	}
+	cluster := id.Cluster
 	if id, err = f.adopt(id, o); err == nil {
+		f.isNew = id.Cluster != cluster
 		err = id.mustBe(o)
 	}
 	if err != nil {

@@ -137,5 +137,5 @@ func (id Identity) mustBe(o Options) error {
 	return nil
 }
 
-// IsNew reports whether Open has formatted the disk.
+// IsNew reports whether Open has formatted the disk, or has adopted it for a restored cluster.
 func (f *Dir) IsNew() bool { return f.isNew }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/blockstore/diskqueue"
 )
 
@@ -23,8 +24,9 @@ func (s *Scrubber) check(ctx context.Context, stopped eggs.Time) {
 	search := s.newSearch(&s.checkFailure)
 	search.paced = true
 	search.byCount = since(stopped).Abs() < restartTime && s.cfg.Disk.Usage().Cost.Seeks > fewSeeks
-	if search.compareAll(ctx) {
-		s.checking.Store(false)
+	s.checking.Store(!search.compareAll(ctx))
+	for len(search.watched) > 0 && backoff.Sleep(ctx, retryPause) {
+		search.followUp(ctx)
 	}
 }
 

@@ -31,7 +31,7 @@
 // # The check
 //
 // A disk that is not new is compared with every shard whenever it is opened, one shard at a time (check.go). A stop
-// before the end makes the next check a full one.
+// before the end makes the next check a full one. A disk that a restore adopts is left to package relocate.
 //
 // # State, version 1
 //

@@ -63,7 +63,7 @@ func (s *Scrubber) lossLoop(ctx context.Context) {
 type lossSearch struct {
 	*Scrubber
 	failure *failure
-	paced   bool // no loss is known, so it takes one shard at a time
+	paced   bool // no loss is known, so it takes one shard at a time, and watches only those that lack a block
 	byCount bool // see comparison.run
 	began   time.Time
 	// watched has the shards that may yet link a file with a lost block, and an id above those of their lost blocks.
@@ -96,6 +96,8 @@ func (l *lossSearch) compareFully(ctx context.Context, left []eggs.ShardID) (unc
 			l.watched[c.shard] = cmp.Or(l.watched[c.shard], c.next)
 			if c.absent != 0 {
 				uncertain = append(uncertain, c.shard)
+			} else if l.paced {
+				delete(l.watched, c.shard)
 			}
 			left = slices.DeleteFunc(left, func(shard eggs.ShardID) bool { return shard == c.shard })
 		})

@@ -106,11 +106,19 @@ func (e *diagnosis) lowSpace() {
 // it. If the other nodes are too few to spread a span, only its first parity block counts. If they have too few disks
 // for that, no free space would help.
 func (e *diagnosis) lacksSpaceToRebuild(class uint32) (node uint64, short bool) {
-	const headroomShare = 10 // see package blockd: a small headroom means that other data fills the file system
 	used := map[uint64]uint64{}
-	for _, d := range e.served {
+	var open []*wire.DiskStatus
+	for f, state := range e.diskStates(eggs.SpanClass{Class: eggs.ClassAny}) {
+		d := e.served[f.Id]
+		if d == nil || d.Device == "" { // its space is unknown, or it is simulated
+			return 0, false
+		}
 		if d.Class == class {
-			used[d.Node] += min(d.Capacity-min(d.Free, d.Capacity), headroomShare*d.Headroom)
+			used[d.Node] += d.Capacity - min(d.Free, d.Capacity)
+		}
+		// Blocks of flash are rebuilt on other disks if need be.
+		if state != diskClosed && state != diskReadOnly && (d.Class == class || uint8(class) == eggs.ClassFlash) {
+			open = append(open, d)
 		}
 	}
 	policy := e.spanPolicy()
@@ -125,8 +133,8 @@ func (e *diagnosis) lacksSpaceToRebuild(class uint32) (node uint64, short bool) 
 		need, parts = need/uint64(max(parity.P, 1)), 2
 	}
 	disks, spare := 0, uint64(0)
-	for _, d := range e.served {
-		if d.Class == class && d.Node != node {
+	for _, d := range open {
+		if d.Node != node {
 			disks, spare = disks+1, spare+d.Free-min(d.Free, d.Headroom/parts)
 		}
 	}

@@ -63,6 +63,7 @@ type Collector struct {
 	only  *purgeScope                 // collected whatever the policies keep; nil: nothing is
 
 	erasing  *semaphore.Weighted // erases in flight
+	ahead    tally               // of CollectFiles
 	thinned  thinned
 	failures failures
 	catalog  atomic.Pointer[wire.SnapshotCatalog] // as a sweep last read it

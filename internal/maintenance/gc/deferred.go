@@ -49,7 +49,7 @@ func (g *Collector) settleDisk(ctx context.Context, shard eggs.ShardID, disk uin
 				v.Proofs = append(v.Proofs, e.proof)
 			case retired:
 				v.Proofs = append(v.Proofs, e.unproven())
-			case !isDiskFault(e.err):
+			case e.err != errNotSent && eggs.KindOf(e.err) != eggs.BadDisk: // otherwise the status names the disk
 				failed = e.err
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/clusterfacts"
@@ -26,15 +27,19 @@ func (e *blockErase) unproven() *wire.Proof {
 // errNotSent is the result of an erase that was not sent.
 var errNotSent = eggs.E("gc.Erase", eggs.Unavailable, "the disk is silent, or has failed earlier erases")
 
-// isDiskFault reports whether an erase has failed for a cause that the status reports as a problem of its disk.
+// isDiskFault reports whether an erase has failed because of its disk, and not of its block.
 func isDiskFault(err error) bool {
 	k := eggs.KindOf(err)
 	return k == eggs.BadDisk || k == eggs.Unavailable || k == eggs.Timeout
 }
 
+// avoidTime is how long a disk gets no erases after it has failed some. It is several times their timeout.
+const avoidTime = 2 * time.Minute
+
 // avoids reports whether a round sends no erases to a disk. Otherwise each span would wait for its timeout.
 func (g *Collector) avoids(ctx context.Context, disk uint64, t *tally) bool {
-	_, failed := t.failedDisks.Load(disk)
+	at, failed := t.failedDisks.Load(disk)
+	failed = failed && time.Since(at.(time.Time)) < avoidTime
 	f := g.diskFact(ctx, disk)
 	return defersErases(g.c.Routes()) && (failed || f.GetAbsent() || f.GetSilentSince() != 0 && !f.GetRetired())
 }
@@ -63,10 +68,11 @@ func (g *Collector) eraseOnDisk(ctx context.Context, erases []*blockErase, t *ta
 	}
 	for group := range slices.Chunk(erases, erasesPerDisk) {
 		if err == nil {
-			err = g.eraseTogether(ctx, group)
+			if err = g.eraseTogether(ctx, group); err != nil {
+				t.failedDisks.Store(group[0].cert.Disk, time.Now())
+			}
 		}
 		if err != nil {
-			t.failedDisks.Store(group[0].cert.Disk, true)
 			for _, e := range group {
 				e.err = err
 			}

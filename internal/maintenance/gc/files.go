@@ -108,10 +108,9 @@ func removeFile(id eggs.InodeID) *wire.Verb {
 // CollectFiles destroys the due files of a shard ahead of Run's next round, which reports any failure.
 func (g *Collector) CollectFiles(ctx context.Context, shard eggs.ShardID) {
 	if g.cfg.Leads(shard) {
-		var t tally
 		var due dueFiles
-		_, _ = g.transients(ctx, shard, &due, &t)
-		_ = g.destroyAll(ctx, due.take(1), &t)
+		_, _ = g.transients(ctx, shard, &due, &g.ahead)
+		_ = g.destroyAll(ctx, due.take(1), &g.ahead)
 	}
 }
 

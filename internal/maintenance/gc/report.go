@@ -99,7 +99,7 @@ func (r *Report) reason(why string) {
 
 // tally is a Report that many goroutines add to.
 type tally struct {
-	failedDisks sync.Map // by id: they get no more erases
+	failedDisks sync.Map // by id: when it last failed erases
 
 	mu sync.Mutex
 	r  Report

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -41,7 +42,7 @@ func (v *View) missingRedundancy(rootPolicies func() (eggs.Policies, error)) str
 			return fmt.Sprintf("without node %s, %s", display.ShortID(id), detail)
 		}
 	}
-	if why := filesAtRisk(v.status.Safety); why != "" {
+	if why := cmp.Or(filesAtRisk(v.status.Safety), v.uncheckedDisk(nil)); why != "" {
 		return why
 	}
 	policies, err := rootPolicies()

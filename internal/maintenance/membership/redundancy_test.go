@@ -33,6 +33,9 @@ func TestMissingRedundancy(t *testing.T) {
 		{"a file awaits repair", "1 file would not survive", func(v *View) { v.status.Safety.AtRisk = one }},
 		{"a file is lost already", "", func(v *View) { v.status.Safety.AtRisk, v.status.Safety.Lost = one, one }},
 		{"a shard has not reported", "not counted", func(v *View) { v.status.Safety.Shards-- }},
+		{"a disk has just returned", "being checked", func(v *View) {
+			v.status.Nodes[1].Disks = []*wire.DiskStatus{{Scrub: &wire.ScrubStatus{Checking: true}}}
+		}},
 		{"a shard is counting", "not counted", func(v *View) { v.status.Safety.Incomplete = 1 }},
 		{"a block may be bad", "not verified", func(v *View) { v.status.Safety.Reported = 1 }},
 		{"one node has all free space", "writes would fail", func(v *View) {

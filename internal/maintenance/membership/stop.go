@@ -62,7 +62,9 @@ func (v *View) CheckStop(ctx context.Context, nodes []uint64, countDegraded bool
 		r.add("files", Unknown, "not counted, because some groups have no majority")
 		return r, nil
 	}
-	if !countDegraded && v.totalsAllowStop(ctx, nodes) {
+	if why := v.uncheckedDisk(nodes); why != "" && !countDegraded {
+		r.add("files", Unknown, why)
+	} else if !countDegraded && v.totalsAllowStop(ctx, nodes) {
 		r.add("files", OK, "none becomes unreadable")
 	} else if err := v.countFiles(ctx, r, nodes); err != nil {
 		return nil, err
@@ -106,9 +108,24 @@ func (v *View) countFiles(ctx context.Context, r *StopReport, nodes []uint64) er
 	default:
 		r.Unreadable, r.Degraded = &cost.Unreadable, &cost.Degraded
 		verdict, detail := judgeFiles(cost)
+		if why := v.uncheckedDisk(nodes); verdict == OK && why != "" {
+			verdict, detail = Unknown, why
+		}
 		r.add("files", verdict, detail)
 	}
 	return nil
+}
+
+// uncheckedDisk describes a disk of the other nodes that may lack blocks which the shards count on, or returns "".
+func (v *View) uncheckedDisk(except []uint64) string {
+	for _, n := range v.status.Nodes {
+		for _, d := range n.Disks {
+			if d.Error == "" && d.Scrub.GetChecking() && !slices.Contains(except, n.Id) {
+				return fmt.Sprintf("disk %s of node %s is still being checked", d.Path, display.ShortID(n.Id))
+			}
+		}
+	}
+	return ""
 }
 
 // majoritiesWithout checks that each group keeps a majority. While the voters of a group change, both the recorded ones

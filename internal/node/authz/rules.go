@@ -86,7 +86,7 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 var spanRules = fields(&wire.InitiateSpan{}, map[auth.Role]string{
 	auth.Client: "file cookie offset size crc d p stripes cell_size class block_crcs stripe_crcs blacklist replace " +
 		"apart want_d want_p after by_default",
-	auth.Operator: "disks labels",
+	auth.Operator: "disks labels any_free_space",
 })
 
 // clearVersions is the bit of the tag versions in SetPolicy.clear.
