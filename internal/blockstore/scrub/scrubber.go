@@ -116,7 +116,7 @@ func New(cfg Config) *Scrubber {
 		s.state = newState()
 	}
 	s.state.rewind()
-	s.checking.Store(cfg.Check)
+	s.checking.Store(cfg.Check && !s.state.NoCheck)
 	return s
 }
 
@@ -160,7 +160,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 	}()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	if s.cfg.Check {
+	if s.checking.Load() {
 		wg.Go(func() { s.check(ctx, stopped) })
 	}
 	wg.Go(func() { s.lossLoop(ctx) })

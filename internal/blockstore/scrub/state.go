@@ -34,6 +34,8 @@ type state struct {
 
 	// Stopped is when a scrubber ended in good order, after its check. It is 0 while one runs.
 	Stopped eggs.Time `json:"stopped,omitempty"`
+	// NoCheck is set only by tests whose generated files have no blocks.
+	NoCheck bool `json:"no_check,omitempty"`
 
 	Due map[eggs.ShardID]bool `json:"due"` // shards to compare the disk with
 	Bad map[eggs.BlockID]bool `json:"bad"` // blocks that their shards don't know to be bad

@@ -75,7 +75,8 @@ func Load(t testing.TB, data []string, trees ...bigtree.Tree) {
 // postponeScrubs writes the state of package scrub, as after a pass.
 func postponeScrubs(t testing.TB, data string) {
 	now := time.Now()
-	line := fmt.Appendf(nil, `{"version":1,"passes":1,"previous":[{"time":%d}],"next":%d,"due":{},"bad":{}}`,
+	line := fmt.Appendf(nil, `{"version":1,"passes":1,"previous":[{"time":%d}],"next":%d,"due":{},"bad":{},`+
+		`"no_check":true}`,
 		now.UnixNano(), now.AddDate(0, 0, 10).UnixNano())
 	text := fmt.Appendf(nil, "%s\n%08x\n", line, crc32.Checksum(line, crc32.MakeTable(crc32.Castagnoli)))
 	for _, disk := range []string{"00", "01"} {
