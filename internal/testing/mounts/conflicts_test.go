@@ -20,7 +20,6 @@ func (v version) continues(old version) bool { return old.data == "" || v.rewrit
 type changes struct {
 	truncated bool
 	written   []span // outside the tail
-	inPlace   bool   // a write began before the end
 	appends   bool   // the bytes from the first O_APPEND write on are the tail
 	tail      int
 }
@@ -33,7 +32,7 @@ func (c *changes) record(off, n, size int, appends bool) {
 		c.appends, c.tail = true, size
 	}
 	s := span{off, off + n}
-	if c.inPlace = c.inPlace || off < size; c.appends {
+	if c.appends {
 		s.to = min(s.to, c.tail)
 	}
 	if s.from < s.to {
@@ -81,11 +80,6 @@ func (d *draft) next() version {
 		v.rewritten = v.number
 	}
 	return v
-}
-
-// isWrittenBack reports whether a poll publishes a draft that has been open for a while.
-func (d *draft) isWrittenBack() bool {
-	return d.base == nil || d.announced || !d.inPlace || !d.truncated
 }
 
 // keepsVersion reports whether a draft stays with its version for the sake of its readers.

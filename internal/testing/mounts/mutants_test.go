@@ -31,6 +31,10 @@ func TestMutants(t *testing.T) {
 		for s := range seed.Runs(t, maxRuns) {
 			n++
 			if _, found = run(t, s, protocolFor(s)); found != nil {
+				t.Setenv(patch.Variable, "")
+				if _, err := run(t, s, protocolFor(s)); err != nil {
+					t.Errorf("seed %d also fails without %s: %v", s, m.Name, err)
+				}
 				break
 			}
 		}

@@ -449,9 +449,8 @@ func (w *world) idle(m *mount) {
 	m.fs.Poll()
 	for _, d := range w.drafts {
 		if d.mount == m && d.changeable {
-			if w.refresh(d); d.isWrittenBack() {
-				_ = w.publish(d) // no program sees the error
-			}
+			w.refresh(d)
+			_ = w.publish(d) // no program sees the error
 		}
 	}
 	time.Sleep(settleTime)
