@@ -160,10 +160,11 @@ func (w *randomShard) stepOf(txn uint64, step uint32, verb *wire.Verb) *wire.Sha
 }
 
 func (w *randomShard) twice(req *wire.ShardRequest) *wire.ShardReply {
-	before := w.sum()
+	before, protocol := w.sum(), w.storedProtocol()
 	r := w.send(req)
 	after := w.sum()
-	if r.Error != nil && before != after && eggs.Kind(r.Error.Kind) != eggs.BadSession {
+	migrated := w.storedProtocol() != protocol // by the first entry of a protocol, whatever its request
+	if r.Error != nil && before != after && !migrated && eggs.Kind(r.Error.Kind) != eggs.BadSession {
 		w.t.Fatalf("a refused request had an effect: %v", r.Error)
 	}
 	if rapid.IntRange(0, 5).Draw(w.t, "retry") == 0 {
@@ -176,6 +177,13 @@ func (w *randomShard) twice(req *wire.ShardRequest) *wire.ShardReply {
 		}
 	}
 	return r
+}
+
+func (w *randomShard) storedProtocol() string {
+	v := w.g.mem.View()
+	defer v.Close()
+	b, _ := v.Get([]byte{tableVersion})
+	return string(b)
 }
 
 func (w *randomShard) send(req *wire.ShardRequest) *wire.ShardReply {

@@ -95,6 +95,9 @@ func Check(t *testing.T, property func(*rapid.T)) {
 	t.Helper()
 	seed := Get(t)
 	seedRapid.Do(func() {
+		if Chosen() { // rapid would replay its file in all later runs, whatever their seed
+			_ = flag.Set("rapid.nofailfile", "true")
+		}
 		if f := flag.Lookup("rapid.seed").Value; f.String() == "0" {
 			// rapid counts upwards from its seed; the shift keeps the cases of neighbouring seeds apart.
 			if err := f.Set(strconv.FormatUint(seed<<32, 10)); err != nil {
