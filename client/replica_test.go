@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -53,7 +55,16 @@ func TestReplicaRefusesChanges(t *testing.T) {
 
 // TestFollowDuringWriteBehind: a volume that becomes a replica keeps all changes that write-behind has acknowledged.
 func TestFollowDuringWriteBehind(t *testing.T) {
+	for i := range time.Duration(8) {
+		bubble.Run(t, func(t *testing.T) { followDuringWriteBehind(t, i*commitTime/3) })
+	}
+}
+
+const commitTime = 10 * time.Millisecond
+
+func followDuringWriteBehind(t *testing.T, delay time.Duration) {
 	x := newVolumeTest(t, nil)
+	x.w.SlowCommits(commitTime)
 	c := x.w.ClientWith(client.Options{Lease: true, WriteBehind: true})
 	dir := mkdir(t, c, x.volume, "d")
 	started, acknowledged := make(chan struct{}), make(chan int)
@@ -74,6 +85,7 @@ func TestFollowDuringWriteBehind(t *testing.T) {
 		}
 	}()
 	<-started
+	time.Sleep(delay)
 	_, err := x.admin.Follow(bg, &wire.Mirror{Volume: uint64(x.volume)})
 	must(t, err)
 	n := <-acknowledged

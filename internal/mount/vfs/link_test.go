@@ -122,7 +122,7 @@ func runLinks(t *testing.T, test func(m, other *lockMount)) {
 }
 
 func runLinksIn(t *testing.T, changeable bool, test func(m, other *lockMount)) {
-	runMounts(t, changeable, func(other, m *lockMount) {
+	alsoWithoutLeases(t, changeable, func(other, m *lockMount) {
 		m.put("a", "old")
 		test(m, other)
 	})

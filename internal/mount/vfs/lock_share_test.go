@@ -55,9 +55,19 @@ func (*lockProcesses) Related(pid uint32, to []uint32) bool {
 
 // runMounts runs a test with two mounts of the root, on a fake clock. The first one has write-behind.
 func runMounts(t *testing.T, changeable bool, test func(a, b *lockMount)) {
+	runMountsOn(t, 0, changeable, test)
+}
+
+// alsoWithoutLeases is runMounts for a test of code that write leases mostly stand in for.
+func alsoWithoutLeases(t *testing.T, changeable bool, test func(a, b *lockMount)) {
+	runMounts(t, changeable, test)
+	runMountsOn(t, wire.WriteLeaseVersion-1, changeable, test)
+}
+
+func runMountsOn(t *testing.T, protocol uint32, changeable bool, test func(a, b *lockMount)) {
 	bubble.Run(t, func(t *testing.T) {
 		net, begun := memnet.New(1), time.Now()
-		w := memcluster.New(t, memcluster.Config{Network: net.Host(clusterHost)})
+		w := memcluster.New(t, memcluster.Config{Network: net.Host(clusterHost), Protocol: protocol})
 		policy := &wire.Policies{Files: &wire.FilesPolicy{Changeable: changeable}}
 		require.NoError(t, w.Client().SetPolicy(t.Context(), eggs.Root, policy, 0))
 		var mounts [2]*lockMount
@@ -163,7 +173,7 @@ func TestLocksExcludeOtherMounts(t *testing.T) {
 
 // TestDataFollowsLock: all files stay open, and both mounts create them.
 func TestDataFollowsLock(t *testing.T) {
-	runMounts(t, true, func(a, b *lockMount) {
+	alsoWithoutLeases(t, true, func(a, b *lockMount) {
 		lock, counter := map[*lockMount]*Handle{}, map[*lockMount]*Handle{}
 		for _, m := range []*lockMount{a, b} {
 			lock[m], counter[m] = m.open("lock", unix.O_RDWR), m.open("counter", unix.O_RDWR)
