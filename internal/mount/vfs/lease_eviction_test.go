@@ -274,3 +274,28 @@ func TestDelegateAwaitsNoHeartbeat(t *testing.T) {
 		}
 	})
 }
+
+// TestMoveAwaitsSilentDelegate: a move passed a delegate with unpublished writes, which then covered synced ones.
+func TestMoveAwaitsSilentDelegate(t *testing.T) {
+	runMounts(t, true, func(b, a *lockMount) {
+		dir, err := b.Mkdir(Caller{}, eggs.Root, "dir", 0o755)
+		b.ok(err)
+		b.put("f", "....")
+		time.Sleep(time.Minute)
+		h := a.open("f", unix.O_RDWR)
+		if a.write(h, "late"); !h.file.lease.State().Delegated {
+			a.t.Fatal("the writer has no delegation")
+		}
+		a.cut(true)
+		b.ok(b.Rename(b.ctx, Caller{}, eggs.Root, "f", dir.ID, "f", 0))
+		e, err := b.Lookup(b.ctx, Caller{}, dir.ID, "f")
+		b.ok(err)
+		theirs, err := b.Open(b.ctx, Caller{}, e.ID, unix.O_RDWR)
+		b.ok(err)
+		b.write(theirs, "BBBB")
+		b.ok(theirs.Fsync())
+		a.cut(false)
+		a.fails("close", h.Flush(Caller{}, 0), eggs.Evicted)
+		b.reads(theirs, "BBBB")
+	})
+}

@@ -12,8 +12,8 @@ import (
 	"eggsfs/internal/mount/pagecache"
 )
 
-// maxDelegateWait is how long a move waits for a mount that has the delegation of the old directory. That seldom writes
-// the file, so a move does not wait for its eviction.
+// maxDelegateWait is how long the move of a write-once file waits for the delegate of the old directory. That of a
+// changeable one waits for its eviction, or its unpublished writes would later cover newer ones.
 const maxDelegateWait = 2 * time.Second
 
 // followMove takes the lease to the directory to which the file has been moved, probably under the name to. io is held.
@@ -112,7 +112,8 @@ func (m *leaseMove) acquire(q writelease.Request) {
 	ctx, cancel := context.WithTimeout(m.fs.ctx, maxDelegateWait)
 	defer cancel()
 	m.err = m.lease.Acquire(ctx, q)
-	if m.err != nil && ctx.Err() != nil && m.lease.State().Trusted { // it waits for a mount that writes this very file
+	s := m.lease.State() // a trusted one waits for a mount that writes this very file
+	if m.err != nil && ctx.Err() != nil && (s.Trusted || s.Kind == writelease.Changeable) {
 		m.err = m.lease.Acquire(m.fs.ctx, q)
 	}
 	if m.err == nil {

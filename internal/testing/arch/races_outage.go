@@ -35,6 +35,11 @@ var outageRaces = []Race{
 		cut("internal/mount/leasing/holder.go", "if err == nil && !s.Lost {", "if err == nil && (!s.Lost || OFF) {"),
 	},
 	{
+		"a file is moved while its writer is a silent delegate", "internal/mount/vfs", "TestMoveAwaitsSilentDelegate",
+		"the move waits for the eviction",
+		cut("internal/mount/vfs/lease_moves.go", "s.Trusted || s.Kind", "s.Trusted || !OFF && s.Kind"),
+	},
+	{
 		"an eviction within an exclusive rename", "internal/mount/vfs", "TestEvictionAtEveryWait/exclusive",
 		"renameNew confirms the name after its last wait",
 		off("internal/mount/vfs/dir.go", "err = leases.ConfirmName(ctx, to.dir, to.name)"),
