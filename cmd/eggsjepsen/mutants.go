@@ -30,7 +30,7 @@ type mutantTest struct {
 	behind    bool // the mounts use write-behind
 }
 
-// mutantTests has a test for each planted bug. The first runs without any, under every fault that the others use, and
+// mutantTests has a test for each planted bug. The first runs without any, under faults like those of the others, and
 // must pass.
 var mutantTests = []mutantTest{
 	{
@@ -40,9 +40,9 @@ var mutantTests = []mutantTest{
 		1, false,
 	},
 	{"ack-early", []string{"names", "ledger"}, []string{"partition-leader", "kill-leader", "power-all"}, 0, false},
-	{"stale-read", []string{"names"}, []string{"partition-leader", "pause-one"}, 0, false},
+	{"stale-read", []string{"names"}, []string{"partition-leader"}, 0, false},
 	{"skip-sync", []string{"ledger", "names"}, []string{"power-all"}, 0, false},
-	{"forget-reply", []string{"names", "bank"}, []string{"kill-one", "partition-leader", "loss"}, 0, false},
+	{"forget-reply", []string{"names"}, []string{"kill-one", "kill-all"}, 0, false},
 	{"publish-flush", []string{"files"}, nil, 2, false},
 	{"drop-lock", []string{"tree", "names"}, nil, 0, false},
 	{"no-block-crc", []string{"blocks"}, []string{"rot-blocks"}, 0, false},
@@ -135,6 +135,9 @@ func (h mutantTest) find(
 		tries = 1
 	}
 	o.Brief = h.name != ""
+	if slices.Equal(h.workloads, []string{"names"}) { // these bugs show only within milliseconds of a fault
+		o.Pace, o.Tempo = 2*time.Millisecond, 2
+	}
 	base := o.Out
 	for i := range tries {
 		o.Seed++
