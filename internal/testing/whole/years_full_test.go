@@ -3,6 +3,7 @@ package whole
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"eggsfs/client"
@@ -80,4 +81,12 @@ func (y *years) fillDuringOutage() {
 	y.nodeAway(pick(y.model, y.Servers))
 	time.Sleep(reactionTime)
 	y.fillScratch(100)
+}
+
+// hasUnavailableFiles asks the status. While other nodes are full, scratch files may be crowded on one, and can be read
+// only after its return.
+func (y *years) hasUnavailableFiles() bool {
+	sent, err := y.notification()
+	y.must(err)
+	return slices.Contains(codesOf(sent), "files-unavailable")
 }

@@ -198,7 +198,7 @@ func (y *years) endure() {
 		y.work()
 		y.checkNoLoss(y.recentSets())
 		y.notify()
-		if y.oneIn(2) {
+		if y.oneIn(2) && !y.hasUnavailableFiles() {
 			y.purgeScratch()
 		}
 		y.event("ends: %s", next.what)
