@@ -166,6 +166,12 @@ func (fs *FS) rename(ctx context.Context, c Caller, from, to dentry, noReplace b
 		return err
 	}
 	defer func() { renamed(err) }()
+	linked := lockInOrder(fs.inodes.filesAt(home))
+	err = linked.publishAnnounced(home)
+	linked.unlock()
+	if err != nil {
+		return err
+	}
 	f, over := fs.visible(from, c.PID)
 	other, _ := fs.visible(to, c.PID)
 	if noReplace && other != nil && other != f {

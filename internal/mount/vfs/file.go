@@ -66,7 +66,7 @@ type data struct {
 	err       error  // why the content is lost
 	writer    Writer // of what will be published; nil after a publish
 	writerFor dentry // the name for which writer was created
-	publishes uint64 // how many there were
+	publishes uint64 // how often unpublished changes have ended, also by being dropped
 	durable   bool   // a program has called fsync(2), so that its close waits until the file is durable
 	synced    bool   // fsync(2) has nothing to do: all that was written is durable
 	sent      Writer // has all content, and its Close has failed

@@ -90,7 +90,7 @@ func (f *file) authorizeWrite(a access, writeback bool) error {
 		a.kind = accessWrite
 	}
 	if f.claim.Now().Naming == claim.Postponed && a.end > f.fs.config.Limits.FileMemory {
-		if err := f.announceBeforeStream(); err != nil {
+		if err := f.announceNow(); err != nil {
 			return err
 		}
 	}

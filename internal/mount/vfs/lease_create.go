@@ -107,9 +107,9 @@ func (f *changeable) announce() error {
 	return nil
 }
 
-// announceBeforeStream precedes the first use of the writer for content. From then on io may be held for as long as an
+// announceNow precedes a link, and the first use of the writer for content: then io may be held for as long as an
 // upload takes, which is too long for another mount's lookup. io is held.
-func (f *file) announceBeforeStream() error {
+func (f *file) announceNow() error {
 	if c := f.changeable.Load(); c != nil {
 		return c.announce()
 	}

@@ -37,7 +37,7 @@ func (h leaseHolder) Recall(l *registration.Lease, q writelease.Request) error {
 func (h leaseHolder) Announce() {
 	h.f.io.Lock()
 	defer h.f.io.Unlock()
-	if err := h.f.announceBeforeStream(); err != nil {
+	if err := h.f.announceNow(); err != nil {
 		h.f.fs.log.Warn("other mounts will not find a new file before it is published",
 			"path", h.f.path(), "err", err)
 	}

@@ -133,6 +133,38 @@ func TestRenameOfAnnouncedFile(t *testing.T) {
 	})
 }
 
+// TestRenameOfAnnouncedLink: an announced file with a hard link replaced a complete file by an empty one.
+func TestRenameOfAnnouncedLink(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		h := a.open("tmp", unix.O_RDWR|unix.O_EXCL)
+		e, err := b.Lookup(b.ctx, Caller{}, eggs.Root, "tmp")
+		b.ok(err)
+		_, err = a.Link(Caller{}, e.ID, eggs.Root, "link")
+		a.ok(err)
+		a.writeAt(h, 0, "content")
+		a.ok(a.Rename(a.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "f", 0))
+		a.has("f", "content")
+		a.closeFile(h)
+	})
+}
+
+// TestLateReleaseOfYieldedTruncation: the RELEASE of a descriptor whose truncation had yielded to another mount's copy
+// published the beginning of the next copy.
+func TestLateReleaseOfYieldedTruncation(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		a.put("f", 0, 0, "old")
+		rival := b.startCopy("f", "complete")
+		unwritten := a.open("f", toCopy)
+		b.closeFile(rival)
+		a.ok(unwritten.Flush(Caller{}, 0))
+		next := a.startCopy("f", "half")
+		unwritten.Release()
+		a.has("f", "complete")
+		a.closeFile(next)
+		a.has("f", "half")
+	})
+}
+
 // TestSecondWriterIsRefused: two ranks in a write-once directory each lost the other's half without an error.
 func TestSecondWriterIsRefused(t *testing.T) {
 	runTwo(t, false, func(a, b *testFS) {

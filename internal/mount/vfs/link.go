@@ -73,6 +73,10 @@ func (f *file) publishForLink() error {
 		return f.err
 	case f.state == torn:
 		return ErrNoLink
+	case f.changes.Blank(): // its rename still has to publish it
+		if err := f.announceNow(); err != nil {
+			return err
+		}
 	}
 	return f.apply(closing.Release)
 }

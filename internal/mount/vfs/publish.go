@@ -25,7 +25,6 @@ func (f *file) committed(next *client.Succession, start time.Time) {
 	f.inode.lostMapping = nil
 	at := f.at // another mount may have renamed a changeable file
 	t.mu.Unlock()
-	f.publishes++
 	f.writer, f.sent = nil, nil
 	f.guests = nil
 	f.changeBase(func(*client.Attr) { f.accessDeferred = false }) // what was observed is of the replaced version

@@ -142,7 +142,7 @@ func (f *file) shareExtents(by origin, off int64, src *share.Source, extents []s
 	if err := f.authorize(f.fs.ctx, access{kind: accessWrite, off: off, end: end, by: by}); err != nil {
 		return 0, err
 	}
-	if err := f.announceBeforeStream(); err != nil {
+	if err := f.announceNow(); err != nil {
 		return 0, err
 	}
 	if err := f.admitContent(max(f.body.Size(), end)); err != nil {

@@ -81,6 +81,7 @@ func (t *inodeTable) setState(f *file, s state) {
 		t.unpublished++
 	case f.state.unpublished() && !s.unpublished():
 		t.unpublished--
+		f.publishes++
 	}
 	f.state = s
 }

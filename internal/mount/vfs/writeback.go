@@ -108,7 +108,7 @@ func (f *changeable) commitWriteback() error {
 // offload is a checkpoint that no program has asked for. Unless the file is to go on as a stream, its later changes are
 // local again, where they survive a failed upload. io is held.
 func (f *file) offload(asStream bool) error {
-	if err := f.announceBeforeStream(); err != nil || !f.state.unpublished() {
+	if err := f.announceNow(); err != nil || !f.state.unpublished() {
 		return err
 	}
 	if f.isCostly() {
