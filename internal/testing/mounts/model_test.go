@@ -353,7 +353,8 @@ func (m *model) publish(d *draft) error {
 	}
 	for _, other := range m.draftsAt(d.mount, d.path) {
 		// After a rename, all other files of the name were opened later. On a local disk they are the renamed file.
-		sameFile := d.displaces || other.origin() == d.origin()
+		related := slices.Contains(other.siblings, d.origin()) || slices.Contains(d.siblings, other.origin())
+		sameFile := d.displaces || other.origin() == d.origin() || related
 		if m.leases && other != d && other.dirty && !other.changeable && sameFile {
 			other.siblings = append(other.siblings, f)
 		}
