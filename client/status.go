@@ -87,10 +87,30 @@ func (c *Client) askStatus(ctx context.Context, node eggs.NodeID, q *wire.GetNod
 // Leadership may move between two nodes' reports, and is briefly vacant after a failure. So the nodes are queried again
 // before a group counts as leaderless.
 func (c *Client) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
+	return c.diagnose(ctx, c.collectStatus)
+}
+
+// PublicStatus is ClusterStatus from only those parts of the reports that need no key.
+func (p privateMethods) PublicStatus(ctx context.Context) (*ClusterStatus, error) {
+	return p.c.diagnose(ctx, func(ctx context.Context) (*health.Input, error) {
+		in, err := p.c.collectStatus(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for i, n := range in.Nodes {
+			in.Nodes[i] = health.Public(n)
+		}
+		return in, nil
+	})
+}
+
+func (c *Client) diagnose(
+	ctx context.Context, collect func(context.Context) (*health.Input, error),
+) (*ClusterStatus, error) {
 	if c.root != eggs.Root { // each node would refuse, and count as silent
 		return nil, eggs.E("client.ClusterStatus", eggs.Permission, "the key is confined to a volume")
 	}
-	in, err := c.collectStatus(ctx)
+	in, err := collect(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +121,7 @@ func (c *Client) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
 		case <-ctx.Done():
 			return nil, rpc.TimeoutError(ctx, false, nil)
 		}
-		if in, err = c.collectStatus(ctx); err != nil {
+		if in, err = collect(ctx); err != nil {
 			return nil, err
 		}
 		r = health.Diagnose(*in)

@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/maintenance/problems"
@@ -30,9 +31,12 @@ var _ interface {
 	web.Surveyor
 } = (*Node)(nil)
 
-// ClusterStatus asks every node for its status.
+// ClusterStatus asks every node for its status, and diagnoses the parts that need no key.
 func (n *Node) ClusterStatus(ctx context.Context) (*client.ClusterStatus, error) {
-	return n.client.ClusterStatus(ctx)
+	type publisher interface {
+		PublicStatus(context.Context) (*client.ClusterStatus, error)
+	}
+	return private.Of(n.client).(publisher).PublicStatus(ctx)
 }
 
 // MissingRedundancy returns why some node of a cluster with this status can't be stopped, or "".

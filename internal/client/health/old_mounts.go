@@ -50,7 +50,7 @@ func (e *diagnosis) oldMounts() {
 // mountName says where a mount runs. The texts come from the client, so they are quoted.
 func mountName(c *wire.ClientConnection) string {
 	p := c.Process
-	return fmt.Sprintf("%s on %s (pid %d)", display.Quote(string(p.MountPoint)),
+	return fmt.Sprintf("%s on %s (pid %d)", display.Quote(cmp.Or(string(p.MountPoint), "one")),
 		display.Quote(cmp.Or(p.Host, hostOf(c))), p.Pid)
 }
 

@@ -16,11 +16,19 @@ const maxRefusalNotes = 5
 // refusedWrites notes the programs that have tried to change write-once files, since many ignore the error.
 func (e *diagnosis) refusedWrites() {
 	type key struct{ dir, program string }
-	counts := map[key]int{}
+	counts, unnamed := map[key]int{}, 0
 	for _, n := range e.Nodes {
 		for _, r := range n.Refused {
-			counts[key{path.Join("/", string(r.Path)), r.Program}] += int(r.Count)
+			if r.Dir == 0 && r.Path == nil && r.Program == "" { // see Public
+				unnamed += int(r.Count)
+			} else {
+				counts[key{path.Join("/", string(r.Path)), r.Program}] += int(r.Count)
+			}
 		}
+	}
+	if unnamed > 0 {
+		e.Notes = append(e.Notes, fmt.Sprintf("mounts have refused %s to write-once files, and some programs ignore "+
+			"that error; 'eggs status' names them", count(unnamed, "write")))
 	}
 	keys := slices.SortedFunc(maps.Keys(counts), func(a, b key) int {
 		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a.dir, b.dir), cmp.Compare(a.program, b.program))

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/metrics/expose"
 	"eggsfs/internal/progress"
@@ -33,7 +34,7 @@ const (
 type Reporter interface {
 	// NodeStatus returns this node's own status.
 	NodeStatus() *wire.NodeStatus
-	// ClusterStatus asks every node.
+	// ClusterStatus asks every node, and applies health.Public before the diagnosis.
 	ClusterStatus(ctx context.Context) (*client.ClusterStatus, error)
 	// Waiting says why the node is not ready; "" when it is.
 	Waiting() string
@@ -115,7 +116,7 @@ func (s *Server) routes() http.Handler {
 	})
 	mux.HandleFunc("GET /readyz", s.readyz)
 	mux.HandleFunc("GET /api/node", func(w http.ResponseWriter, _ *http.Request) {
-		writeJSON(w, s.report.NodeStatus())
+		writeJSON(w, health.Public(s.report.NodeStatus()))
 	})
 	mux.HandleFunc("GET /api/status", s.clusterStatus)
 	mux.HandleFunc("GET /api/groups/{group}", s.groupStatus)
