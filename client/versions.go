@@ -221,11 +221,18 @@ func (c *Client) edgesSince(ctx context.Context, dir eggs.InodeID, name string, 
 // Past calls f with all versions of each name in a directory that was removed or replaced, in the order of Cursor. The
 // directory may be removed. Unlike Versions it has one version for a hard link, and none that is Shared.
 func (c *Client) Past(ctx context.Context, dir eggs.InodeID, f func(versions []Version) error) error {
-	for after := uint64(0); ; {
+	return c.pastAfter(ctx, dir, 0, maxVersions, f)
+}
+
+// pastAfter is Past for the names whose hashes follow after. It fetches about limit edges at a time.
+func (c *Client) pastAfter(
+	ctx context.Context, dir eggs.InodeID, after uint64, limit uint32, f func([]Version) error,
+) error {
+	for {
 		ans, err := c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(dir.Shard()),
 			Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
-				Dir: uint64(dir), After: after, Limit: maxVersions, Actors: true,
+				Dir: uint64(dir), After: after, Limit: limit, Actors: true,
 			}},
 		})
 		if err != nil {

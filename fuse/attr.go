@@ -140,7 +140,7 @@ func (f *fileSystem) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofus
 		c := callerOf(&in.InHeader, in.Valid&gofuse.FATTR_KILL_SUIDGID != 0)
 		r := f.dirTimes.begin(in.Pid)
 		a, err := f.vfs.SetAttr(c, id, h, optional(in.GetSize()), s)
-		return f.replyAttr(r, out, &a, err)
+		return f.replyAttr(r, out, &a, f.noteRefusal(&in.InHeader, "setattr", "", err))
 	})
 }
 

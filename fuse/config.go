@@ -82,6 +82,9 @@ type Semantics struct {
 	NoLinks bool // link(2) fails with EPERM
 	NoACL   bool // the kernel checks only modes, and ACLs can be neither read nor set
 
+	// NoUserPolicy keeps the owners of directories from setting the tag files through the mount.
+	NoUserPolicy bool
+
 	// LocalLocks keeps the locks of flock(2) and fcntl(2) within the mount, so that they need no requests.
 	LocalLocks bool
 

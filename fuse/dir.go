@@ -53,7 +53,7 @@ func (f *fileSystem) Lookup(
 	if err != nil && f.keepName(in, name, err, out) {
 		return gofuse.OK
 	}
-	st := statusOf(err)
+	st := statusOf(f.noteRefusal(in, "lookup", name, err))
 	if st.Ok() {
 		f.failedLookups.clear(out.NodeId)
 	}
@@ -104,7 +104,7 @@ func (f *fileSystem) Forget(node, lookups uint64) {
 func (f *fileSystem) Mkdir(_ <-chan struct{}, in *gofuse.MkdirIn, name string, out *gofuse.EntryOut) gofuse.Status {
 	return f.mutate(opMkdir, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
 		e, err := f.vfs.Mkdir(creatorOf(&in.InHeader, in.Umask), dir, name, in.Mode)
-		return f.replyEntry(out, &e, err)
+		return f.replyEntry(out, &e, f.noteRefusal(&in.InHeader, "mkdir", name, err))
 	})
 }
 
@@ -114,7 +114,7 @@ func (f *fileSystem) Symlink(
 ) gofuse.Status {
 	return f.mutate(opSymlink, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
 		e, err := f.vfs.Symlink(callerOf(in, false), dir, name, target)
-		return f.replyEntry(out, &e, err)
+		return f.replyEntry(out, &e, f.noteRefusal(in, "symlink", name, err))
 	})
 }
 
@@ -126,7 +126,7 @@ func (f *fileSystem) Mknod(_ <-chan struct{}, in *gofuse.MknodIn, name string, o
 			special = eggs.Special{Type: t, Device: in.Rdev}
 		}
 		e, err := f.vfs.Mknod(creatorOf(&in.InHeader, in.Umask), dir, name, in.Mode, special)
-		return f.replyEntry(out, &e, err)
+		return f.replyEntry(out, &e, f.noteRefusal(&in.InHeader, "mknod", name, err))
 	})
 }
 
@@ -140,14 +140,15 @@ func (f *fileSystem) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out
 		if err == vfs.ErrNoLink {
 			return gofuse.EPERM
 		}
-		return f.replyEntry(out, &e, err)
+		return f.replyEntry(out, &e, f.noteRefusal(&in.InHeader, "link", name, err))
 	})
 }
 
 // Unlink removes the name of a file or symlink.
 func (f *fileSystem) Unlink(_ <-chan struct{}, in *gofuse.InHeader, name string) gofuse.Status {
 	return f.mutate(opUnlink, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
-		return statusOf(f.vfs.Unlink(callerOf(in, false), dir, name))
+		err := f.vfs.Unlink(callerOf(in, false), dir, name)
+		return statusOf(f.noteRefusal(in, "unlink", name, err))
 	})
 }
 
@@ -170,7 +171,7 @@ func (f *fileSystem) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, from, t
 		ctx, done := f.interruptible(cancel, in.Pid)
 		defer done()
 		err := f.vfs.Rename(ctx, callerOf(&in.InHeader, false), dir, from, f.inode(in.Newdir), to, in.Flags)
-		return removalStatus(from, err)
+		return removalStatus(from, f.noteRefusal(about(in.InHeader, in.Newdir), "rename", to, err))
 	})
 }
 
@@ -180,11 +181,12 @@ func (f *fileSystem) OpenDir(cancel <-chan struct{}, in *gofuse.OpenIn, out *gof
 	if n != nil {
 		dir = n.id
 	}
-	if err := f.vfs.CheckEnter(dir); err != nil {
-		return statusOf(err)
+	err := f.vfs.CheckEnter(dir)
+	if err == nil {
+		err = f.checkPastList(cancel, &in.InHeader)
 	}
-	if err := f.checkPastList(cancel, &in.InHeader); err != nil {
-		return statusOf(err)
+	if err != nil {
+		return statusOf(f.noteRefusal(&in.InHeader, "opendir", "", err))
 	}
 	if n != nil {
 		out.Fh = f.handles.add(handle{snapshot: &snapshotListing{fs: f, dir: n, node: in.NodeId}})

@@ -22,7 +22,7 @@ func (f *fileSystem) Create(
 		ctx, done := f.interruptible(cancel, in.Pid)
 		defer done()
 		e, h, err := f.vfs.Create(ctx, creatorOf(&in.InHeader, in.Umask), dir, name, in.Flags, in.Mode)
-		st := f.replyEntry(&out.EntryOut, &e, err)
+		st := f.replyEntry(&out.EntryOut, &e, f.noteRefusal(&in.InHeader, "create", name, err))
 		if st.Ok() {
 			f.dirTimes.created(dir, in.Pid)
 			f.passthrough.begin(out.NodeId)
@@ -39,7 +39,7 @@ func (f *fileSystem) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse
 		h, err := f.open(cancel, in, f.passthrough.begin(in.NodeId))
 		if err != nil {
 			f.passthrough.end(in.NodeId)
-			return statusOf(err)
+			return statusOf(f.noteRefusal(&in.InHeader, "open", "", err))
 		}
 		if f.replyOpen(out, in.NodeId, in.Flags, h); out.OpenFlags&gofuse.FOPEN_PASSTHROUGH != 0 {
 			f.measures.openedByKernel.Add(1)
@@ -150,7 +150,7 @@ func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (
 		if err == vfs.ErrNotWritable {
 			return gofuse.EBADF
 		}
-		return statusOf(err)
+		return statusOf(f.noteRefusal(&in.InHeader, "write", "", err))
 	}
 	if writeback {
 		st = write()
@@ -169,7 +169,8 @@ func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (
 func (f *fileSystem) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 	return f.gated(opFlush, func() gofuse.Status {
 		if h := f.handles.get(in.Fh).file; h != nil {
-			return statusOf(h.Flush(callerOf(&in.InHeader, false), in.LockOwner))
+			err := h.Flush(callerOf(&in.InHeader, false), in.LockOwner)
+			return statusOf(f.noteRefusal(&in.InHeader, "close", "", err))
 		}
 		return gofuse.OK
 	})
@@ -179,7 +180,7 @@ func (f *fileSystem) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status 
 func (f *fileSystem) Fsync(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
 	return f.gated(opFsync, func() gofuse.Status {
 		if h := f.handles.get(in.Fh).file; h != nil {
-			return statusOf(h.Fsync())
+			return statusOf(f.noteRefusal(&in.InHeader, "fsync", "", h.Fsync()))
 		}
 		return statusOf(f.vfs.Sync())
 	})
@@ -193,7 +194,8 @@ func (f *fileSystem) Fallocate(_ <-chan struct{}, in *gofuse.FallocateIn) gofuse
 			return gofuse.EROFS
 		}
 		c := callerOf(&in.InHeader, in.Uid != 0) // this request has no flag for the caller's privilege
-		return statusOf(h.Allocate(c, in.Mode, int64(in.Offset), int64(in.Length)))
+		err := h.Allocate(c, in.Mode, int64(in.Offset), int64(in.Length))
+		return statusOf(f.noteRefusal(&in.InHeader, "fallocate", "", err))
 	})
 }
 
@@ -211,7 +213,7 @@ func (f *fileSystem) CopyFileRange(_ <-chan struct{}, in *gofuse.CopyFileRangeIn
 		size := int64(min(in.Len, math.MaxUint32))
 		shared, err := to.CopyRange(c, from.file, int64(in.OffIn), int64(in.OffOut), size)
 		n = uint32(shared)
-		return statusOf(err)
+		return statusOf(f.noteRefusal(about(in.InHeader, in.NodeIdOut), "copy_file_range", "", err))
 	})
 	return n, st
 }

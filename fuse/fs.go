@@ -11,11 +11,13 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/past"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/load"
 	"eggsfs/internal/mount/filecache"
 	"eggsfs/internal/mount/nfs"
 	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/selfservice"
 	"eggsfs/internal/mount/snapshots"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
@@ -40,9 +42,8 @@ type fileSystem struct {
 	requests       requests
 	snapshots      snapshotNodes
 	finder         *snapshots.Finder // nil: the client has no named snapshots
-	past           *past.Checker
-	cache          *filecache.Cache // nil: the mount has none
-	cacheErr       error            // why not, if Config.CacheDir asks for one
+	cache          *filecache.Cache  // nil: the mount has none
+	cacheErr       error             // why not, if Config.CacheDir asks for one
 	passthrough    passthrough
 	measures       measures
 	volumes        nodeVolumes
@@ -50,6 +51,7 @@ type fileSystem struct {
 	dirTimes       dirTimes
 	failedLookups  failedLookups
 	pastNames      pastNames
+	users          users
 	writeback      *lateWriter // nil: the kernel is none
 	unknownCaller  sync.Once   // see checkCaller
 
@@ -125,7 +127,11 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier, forNFS b
 	f.pastNames.byName, f.pastNames.byNode = map[kernelName]*pastAnswer{}, map[uint64][]kernelName{}
 	f.releases = make(chan struct{}, maxReleases)
 	f.acls.served, _ = lru.NewWithEvict(capacity.Of(maxServedACLs), f.dropACL) // the size is valid
-	f.past = past.NewChecker(querier, c.Root, c.NoACL)
+	f.users = users{refusals: selfservice.NewRefusals(), onlyState: forNFS || c.PastView != PastView{}}
+	f.users.past = past.NewChecker(querier, c.Root, c.NoACL)
+	if live, ok := c.Client.(private.Client); ok {
+		f.users.service = selfservice.New(live, f.users.past)
+	}
 	f.openCache()
 	var processes vfs.Processes = f.procs
 	if forNFS {

@@ -5,6 +5,8 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/mount/mountctl"
 )
 
 // killable wraps each handler that may wait, so that its request can be abandoned (requests.go).
@@ -214,6 +216,12 @@ func (k killable) Readlink(c <-chan struct{}, in *gofuse.InHeader) ([]byte, gofu
 }
 
 func (k killable) GetXAttr(c <-chan struct{}, in *gofuse.InHeader, name string, dest []byte) (uint32, gofuse.Status) {
+	switch name { // these must wait for no other request
+	case mountctl.StateAttr:
+		return replyJSON(dest, k.state())
+	case mountctl.RefusedAttr:
+		return replyJSON(dest, k.users.refusals.Of(in.Uid))
+	}
 	defer k.track(in, order{})()
 	if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
 		return 0, st

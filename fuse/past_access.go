@@ -48,7 +48,7 @@ func (f *fileSystem) checkPastLookup(
 	if failed != nil {
 		found = &client.Attr{}
 	}
-	if limit, err = f.past.CheckLookup(ctx, userOf(in), at, found.ID, found.UID); err != nil {
+	if limit, err = f.users.past.CheckLookup(ctx, userOf(in), at, found.ID, found.UID); err != nil {
 		return 0, err
 	}
 	return limit, failed
@@ -61,7 +61,7 @@ func (f *fileSystem) checkPastList(cancel <-chan struct{}, in *gofuse.InHeader) 
 	}
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
-	return f.past.CheckList(ctx, userOf(in), at)
+	return f.users.past.CheckList(ctx, userOf(in), at)
 }
 
 func (f *fileSystem) checkPastOpen(ctx context.Context, in *gofuse.OpenIn) error {
@@ -98,5 +98,5 @@ func (f *fileSystem) checkPastFile(ctx context.Context, in *gofuse.InHeader, wan
 	if at.At == 0 {
 		return nil
 	}
-	return f.past.CheckOpen(ctx, userOf(in), at, version, want)
+	return f.users.past.CheckOpen(ctx, userOf(in), at, version, want)
 }

@@ -3,22 +3,17 @@ package fuse
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"strings"
 
-	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/mountctl"
 )
 
-const (
-	// settingsXattr is an unlisted attribute of the mount's root with Config.Settings as JSON. The kernel checks no
-	// permissions in the system namespace, so reading it needs no request to the cluster.
-	settingsXattr = "system.eggsfs.settings"
-	// maxXattrValue is the kernel's limit in bytes.
-	maxXattrValue = 64 << 10
-)
+// settingsXattr is an unlisted attribute of the mount's root with Config.Settings as JSON. The kernel checks no
+// permissions in the system namespace, so reading it needs no request to the cluster.
+const settingsXattr = "system.eggsfs.settings"
 
 // Running describes an existing mount.
 type Running struct {
@@ -51,7 +46,7 @@ func FindMount(path string) (*Running, error) {
 // ReadSettings returns the Config.Settings of the mount's daemon. It fails with Kind Unsupported if the daemon is of an
 // earlier version.
 func (r *Running) ReadSettings() (settings map[string]string, err error) {
-	value := make([]byte, maxXattrValue)
+	value := make([]byte, mountctl.MaxValue)
 	n, err := unix.Getxattr(r.path, settingsXattr, value)
 	if err == nil {
 		err = json.Unmarshal(value[:n], &settings)
@@ -63,15 +58,6 @@ func (r *Running) ReadSettings() (settings map[string]string, err error) {
 		return nil, &eggs.Error{Op: "fuse.ReadSettings", Name: r.path, Kind: eggs.IO, Err: err}
 	}
 	return settings, nil
-}
-
-// getSettings answers a request for settingsXattr.
-func (f *fileSystem) getSettings(dest []byte) (uint32, gofuse.Status) {
-	value, err := json.Marshal(f.config.Settings)
-	if err != nil {
-		return 0, statusOf(fmt.Errorf("encode settings: %w", err))
-	}
-	return replyBytes(dest, value)
 }
 
 // Remount makes the mount allow what r.Config says.

@@ -10,20 +10,24 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
+	"eggsfs/internal/mount/mountctl"
 )
 
 // userXattr reports whether an extended attribute other than an ACL is stored. The others belong to the kernel's
 // own machinery, or need a privilege that has no meaning across machines.
 func userXattr(name string) bool { return strings.HasPrefix(name, "user.") }
 
-// GetXAttr reads an extended attribute. The answer for all but user.* and ACLs is ENOTSUP: "ls -l" asks for the label
+// GetXAttr reads an extended attribute. The answer for an unknown namespace is ENOTSUP: "ls -l" asks for the label
 // of each file, and stops at the first ENOTSUP. With ENODATA it would look every name up once more.
 func (f *fileSystem) GetXAttr(
 	cancel <-chan struct{}, in *gofuse.InHeader, name string, dest []byte,
 ) (uint32, gofuse.Status) {
 	defer f.observe(opGetXattr, time.Now())
 	if name == settingsXattr && in.NodeId == gofuse.FUSE_ROOT_ID {
-		return f.getSettings(dest)
+		return replyJSON(dest, f.config.Settings)
+	}
+	if strings.HasPrefix(name, mountctl.Prefix) {
+		return f.getDirAttr(cancel, in, name, dest)
 	}
 	if f.isACL(name) {
 		return f.getACL(cancel, in, name, dest)
@@ -86,6 +90,9 @@ func (f *fileSystem) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name str
 				clearSetGID = in.SetXAttrFlags&killSetGID != 0
 			}
 			return f.setACL(&in.InHeader, name, value, clearSetGID)
+		}
+		if name == mountctl.FilesAttr {
+			return f.setFiles(&in.InHeader, string(value))
 		}
 		if !userXattr(name) {
 			return gofuse.ENOTSUP

@@ -10,14 +10,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
-	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
-	"eggsfs/wire"
+	"eggsfs/internal/mount/mountctl"
 )
 
 type dfReport struct {
-	Paths []dfLine  `json:"paths"`
-	Disks diskSpace `json:"disks"`
+	Paths []dfLine         `json:"paths"`
+	Disks health.DiskSpace `json:"disks"`
 }
 
 // dfLine is the space of one directory, in bytes of file content.
@@ -27,13 +27,6 @@ type dfLine struct {
 	Available int64      `json:"available_bytes"`
 	Expansion float64    `json:"expansion"`       // bytes on disks for one byte of a large file
 	Quota     *quotaLine `json:"quota,omitempty"` // if it leaves less than the disks do
-}
-
-// diskSpace is the raw space of the disks that are served.
-type diskSpace struct {
-	Count    int    `json:"count"`
-	Capacity uint64 `json:"capacity_bytes"`
-	Free     uint64 `json:"free_bytes"`
 }
 
 func dfCommand(o *options) *cobra.Command {
@@ -57,7 +50,7 @@ its space among them. Read-only and retired disks have none.
 			return nil
 		},
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-			r := dfReport{Disks: diskSpaceOf(c.Routes())}
+			r := dfReport{Disks: health.DiskSpaceOf(c.Routes())}
 			for _, p := range orRoot(paths) {
 				line, err := df(ctx, c, p)
 				if err != nil {
@@ -65,14 +58,18 @@ its space among them. Read-only and retired disks have none.
 				}
 				r.Paths = append(r.Paths, line)
 			}
-			if o.json() {
-				return printJSON(r)
-			}
-			return r.print(stdout)
+			return o.printSpace(r)
 		}),
 	}
 	addHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
-	return cmd
+	return o.withoutKey(cmd, o.onMounts(o.dfOnMount))
+}
+
+func (o *options) printSpace(r dfReport) error {
+	if o.json() {
+		return printJSON(r)
+	}
+	return r.print(stdout)
 }
 
 func df(ctx context.Context, c *client.Client, p string) (dfLine, error) {
@@ -91,8 +88,12 @@ func df(ctx context.Context, c *client.Client, p string) (dfLine, error) {
 	if err != nil {
 		return dfLine{}, errorAt(p, err)
 	}
+	return dfLineOf(p, mountctl.UsageOf(&dir), space, quotas), nil
+}
+
+func dfLineOf(p string, used mountctl.Usage, space client.StatFS, quotas []quotaLine) dfLine {
 	line := dfLine{
-		pathField: fieldOf(p), Used: dir.Usage.Bytes, Available: int64(float64(space.Free) / space.Expansion),
+		pathField: fieldOf(p), Used: used.Bytes, Available: int64(float64(space.Free) / space.Expansion),
 		Expansion: space.Expansion,
 	}
 	for _, q := range quotas {
@@ -110,20 +111,7 @@ func df(ctx context.Context, c *client.Client, p string) (dfLine, error) {
 			line.Available, line.Quota = left, &q
 		}
 	}
-	return line, nil
-}
-
-func diskSpaceOf(routes *wire.Routes) (s diskSpace) {
-	alive := map[eggs.NodeID]bool{}
-	for _, n := range routes.Nodes {
-		alive[eggs.NodeID(n.Id)] = n.Alive
-	}
-	for _, d := range routes.Disks {
-		if alive[eggs.NodeID(d.Node)] {
-			s.Count, s.Capacity, s.Free = s.Count+1, s.Capacity+d.Capacity, s.Free+min(d.Free, d.Capacity)
-		}
-	}
-	return s
+	return line
 }
 
 func (r dfReport) print(out io.Writer) error {

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/internal/mount/mountctl"
 )
 
 // usageLine is how much is in a directory and below it.
@@ -28,6 +29,14 @@ func (u *usageLine) String() string {
 type duLine struct {
 	pathField
 	usageLine
+}
+
+func fileUsage(p string, size int64) duLine {
+	return duLine{pathField: fieldOf(p), usageLine: usageLine{Bytes: size, Files: 1}}
+}
+
+func dirUsage(p string, u mountctl.Usage) duLine {
+	return duLine{fieldOf(p), usageLine{u.Bytes, u.Files, u.Directories}}
 }
 
 func duCommand(o *options) *cobra.Command {
@@ -59,14 +68,14 @@ per level, or up to five under continuous writes.
 				return usageError{fmt.Errorf("--depth %d: must not be negative", depth)}
 			}
 			if sum && depth > 0 {
-				return refuseFlags(cmd, "with --summary", "depth")
+				if err := refuseFlags(cmd, "with --summary", "depth"); err != nil {
+					return err
+				}
+				depth = 0
 			}
 			return walk.check(cmd)
 		},
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-			if sum {
-				depth = 0
-			}
 			if walk != (duWalk{}) {
 				return walk.run(ctx, o, c, orRoot(paths), depth)
 			}
@@ -77,7 +86,8 @@ per level, or up to five under continuous writes.
 	cmd.Flags().BoolVarP(&sum, "summary", "s", false, "show only a total for each path, like --depth 0")
 	walk.addFlags(cmd.Flags())
 	addHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
-	return cmd
+	onMount := func(ctx context.Context, paths []string) error { return o.duOnMount(ctx, paths, depth) }
+	return o.withoutKey(cmd, o.onMounts(onMount), "retained", "by", "unread")
 }
 
 // printUsage prints the counters of directories.
@@ -92,6 +102,10 @@ func (o *options) printUsage(ctx context.Context, c *client.Client, paths []stri
 			return err
 		}
 	}
+	return o.printUsageLines(lines)
+}
+
+func (o *options) printUsageLines(lines []duLine) error {
 	if o.json() {
 		return printJSON(lines)
 	}
@@ -106,7 +120,7 @@ func (o *options) printUsage(ctx context.Context, c *client.Client, paths []stri
 // du appends a line for each directory below p, up to a depth, and then one for p, as du(1) does.
 func du(ctx context.Context, c *client.Client, p string, a *client.Attr, depth int, lines []duLine) ([]duLine, error) {
 	if !a.ID.IsDir() {
-		return append(lines, duLine{fieldOf(p), usageLine{Bytes: a.Size, Files: 1}}), nil
+		return append(lines, fileUsage(p, a.Size)), nil
 	}
 	if depth > 0 {
 		below, err := c.Subdirectories(ctx, a.ID)
@@ -120,5 +134,5 @@ func du(ctx context.Context, c *client.Client, p string, a *client.Attr, depth i
 			}
 		}
 	}
-	return append(lines, duLine{fieldOf(p), usageLine{a.Usage.Bytes, a.Usage.Files, a.Usage.Directories}}), nil
+	return append(lines, dirUsage(p, mountctl.UsageOf(a))), nil
 }

@@ -109,7 +109,7 @@ func newRoot(o *options) *cobra.Command {
 		Long: `eggs accesses the files of an EggsFS cluster (ls, put, get, …) and administers the
 cluster (status, gc, …). Paths are absolute within the file system, without a mount point.
 
-` + settingsHelp + "\n\n" + exitCodes,
+` + keylessHelp + "\n\n" + settingsHelp + "\n\n" + exitCodes,
 		Example: `  eggs dev --nodes 3 --mount /tmp/mnt     run a local cluster until Ctrl-C
   eggs put big.tar /data/big.tar
   eggs ls -l /data
@@ -120,6 +120,9 @@ cluster (status, gc, …). Paths are absolute within the file system, without a 
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			if o.command = topLevel(cmd); !usesSettings(o.command) {
 				return nil
+			}
+			if o.command.Name() == "status" {
+				o.avoidSilentHome()
 			}
 			return o.applySettings(cmd.Flags().Changed)
 		},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 	"syscall"
 	"time"
@@ -90,6 +91,9 @@ func (o *options) open(ctx context.Context) (*client.Client, error) {
 	if o.timeout < 0 {
 		return nil, usageError{fmt.Errorf("--timeout %s: must not be negative", o.timeout)}
 	}
+	if missing := o.missingKey(); missing != nil {
+		return nil, needsKey("this command is for administrators: it needs a key", missing)
+	}
 	if _, bounded := ctx.Deadline(); !bounded {
 		notice := time.AfterFunc(firstAnswer, func() {
 			o.say("no node answers at %s yet: waiting up to %s", o.cluster, o.timeout)
@@ -147,4 +151,19 @@ func printJSON(v any) error {
 	e := json.NewEncoder(display.NewJSONWriter(stdout))
 	e.SetIndent("", "  ")
 	return e.Encode(v)
+}
+
+// printJSONList is printJSON for a list that need not fit in memory.
+func printJSONList[T any](items iter.Seq[T]) error {
+	w, separator, end := display.NewJSONWriter(stdout), "[", "[]"
+	for item := range items {
+		text, err := json.MarshalIndent(item, "  ", "  ")
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(w, "%s\n  %s", separator, text) // stdout remembers an error
+		separator, end = ",", "\n]"
+	}
+	_, err := fmt.Fprintln(w, end)
+	return err
 }

@@ -20,7 +20,8 @@ import (
 
 func policyCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "policy", Short: "show or set the policies of a directory or a linked file"}
-	cmd.AddCommand(policyGetCommand(o), o.withYesFlag(policySetCommand(o)))
+	cmd.AddCommand(o.withoutKey(policyGetCommand(o), o.onMounts(o.policyOnMount)),
+		o.withoutKey(o.withYesFlag(policySetCommand(o)), o.setPolicyOnMount, "all"))
 	return cmd
 }
 
@@ -39,15 +40,19 @@ func policyGetCommand(o *options) *cobra.Command {
 					return err
 				}
 			}
-			if o.json() {
-				return printJSON(struct {
-					eggs.Policies
-					Quotas []quotaLine
-				}{p, quotas})
-			}
-			return printPolicies(p, quotas)
+			return o.showPolicies(p, quotas)
 		}),
 	}
+}
+
+func (o *options) showPolicies(p eggs.Policies, quotas []quotaLine) error {
+	if o.json() {
+		return printJSON(struct {
+			eggs.Policies
+			Quotas []quotaLine
+		}{p, quotas})
+	}
+	return printPolicies(p, quotas)
 }
 
 func policySetCommand(o *options) *cobra.Command {
@@ -95,6 +100,8 @@ A file with several names has the longest retention, the most parity and all quo
 directories, and the tag files of its oldest name. set searches DIR for 10 seconds, and names the
 files that it does not reach for that reason. Tags that are set on such a FILE override the
 directories, until only one name is left.
+
+Without a key, the owner of a directory on a mount can set files=changeable, write-once or inherit.
 
 ` + exitCodes,
 		Example: `  eggs policy set /scratch snapshot=1h

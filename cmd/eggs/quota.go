@@ -58,14 +58,18 @@ func quotasOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID)
 			break
 		}
 	}
-	var lines []quotaLine
+	return quotaLines(all, func(id eggs.InodeID) string { return paths[id] }), nil
+}
+
+// quotaLines converts quotas. pathOf returns "" for a directory whose path is not known.
+func quotaLines(all []client.Quota, pathOf func(eggs.InodeID) string) (lines []quotaLine) {
 	for _, q := range all {
-		at := cmp.Or(paths[q.Dir], "directory "+q.Dir.String())
+		at := cmp.Or(pathOf(q.Dir), "directory "+q.Dir.String())
 		lines = append(lines, quotaLine{
 			fieldOf(at), q.MaxBytes, q.MaxFiles,
 			usageLine{q.Used.Bytes, q.Used.Files, q.Used.Directories},
 			q.MaxStored, q.Stored,
 		})
 	}
-	return lines, nil
+	return lines
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/history"
 	"eggsfs/wire"
 )
 
@@ -33,6 +35,8 @@ type versionItem struct {
 	LegalHold   bool       `json:"legal_hold,omitempty"`
 
 	Actor *actorItem `json:"actor,omitempty"` // with --who
+
+	SnapshotPath string `json:"snapshot_path,omitempty"` // without a key: where the mount shows an old version
 
 	actor     *wire.Actor
 	movedAway bool // it is a directory that was removed only later, so not by that actor
@@ -67,6 +71,10 @@ the client reports. A restricted key sees only what was done with that key. Of t
 changes within a changeable file, only truncations have an actor. None is recorded for
 unfinished files, or by nodes up to 0.3. Clients up to 0.3 report no user or job.
 
+Without a key, it lists your own versions and those that .snapshot shows you, and JSON has
+their paths there. It shows the actors that the mount's key sees, and only your own programs
+and jobs.
+
 For named snapshots, see 'eggs snapshot' and 'eggs snapshot list'.
 
 ` + exitCodes,
@@ -85,11 +93,13 @@ For named snapshots, see 'eggs snapshot' and 'eggs snapshot list'.
 				}
 				items = append(items, more...)
 			}
-			return printVersions(o, items)
+			return printVersions(o, slices.Values(items), false)
 		}),
 	}
 	cmd.Flags().BoolVar(&who, "who", false, "show who deleted, moved or replaced each version")
-	return cmd
+	return o.withoutKey(cmd, o.onMounts(func(ctx context.Context, paths []string) error {
+		return o.versionsOnMount(ctx, paths, who)
+	}))
 }
 
 // versionsAt lists the versions of a file, or the old versions of what is or was in a directory.
@@ -155,49 +165,28 @@ func snapshotsIn(ctx context.Context, c *client.Client, dir eggs.InodeID, p stri
 	return items, err
 }
 
-func versionItems(versions []client.Version, p string, current bool) []versionItem {
-	var items []versionItem
-	since := eggs.Time(0) // of a version that goes on after unfinished ones
-	for i, v := range versions {
-		if client.Continues(versions, i) {
-			since = cmp.Or(since, v.From)
-			continue
-		}
-		begin := v.From
-		if !v.Unfinished() {
-			begin, since = cmp.Or(since, begin), 0
-		}
-		if v.To == 0 && !current || v.Shared && v.Attr == nil {
-			continue
-		}
-		x := versionItem{
-			pathField: fieldOf(p), State: "current", Kind: v.Target.Kind().String(), ID: v.Target.String(),
-			Since: begin.Std().UTC(), actor: v.Actor,
-		}
-		if v.Attr != nil {
-			x.Size = v.Attr.Size
-			x.movedAway = v.Removed() && v.Attr.LastTime != v.From
-		}
-		if l := v.ObjectLock; l.Until != 0 {
-			x.LockedUntil = new(l.Until.Std().UTC())
-		}
-		x.LegalHold = v.ObjectLock.LegalHold
-		if v.To != 0 {
-			until, kept := v.To.Std().UTC(), v.Until.Std().UTC()
-			x.Until, x.KeptUntil, x.KeptLast = &until, &kept, v.Last
-			x.State = "deleted"
-			switch {
-			case v.Unfinished():
-				x.State = "unfinished"
-			case !v.Owned && !v.Shared && !v.Removed():
-				x.State = "elsewhere"
-			case i+1 < len(versions) && versions[i+1].From == v.To:
-				x.State = "replaced"
-			}
-		}
-		items = append(items, x)
+func versionItems(versions []client.Version, p string, current bool) (items []versionItem) {
+	for v := range history.Of(versions, current) {
+		items = append(items, versionItemOf(p, v))
 	}
 	return items
+}
+
+func versionItemOf(p string, v history.Item) versionItem {
+	x := versionItem{
+		pathField: fieldOf(p), State: v.State, Kind: v.Target.Kind().String(), ID: v.Target.String(), Size: v.Size,
+		Since: v.From.Std().UTC(), LegalHold: v.Lock.LegalHold, movedAway: v.MovedAway,
+	}
+	if v.Actor != nil {
+		x.actor = v.Actor.Wire()
+	}
+	if v.Lock.Until != 0 {
+		x.LockedUntil = new(v.Lock.Until.Std().UTC())
+	}
+	if v.To != 0 {
+		x.Until, x.KeptUntil, x.KeptLast = new(v.To.Std().UTC()), new(v.KeptUntil.Std().UTC()), v.KeptLast
+	}
+	return x
 }
 
 // formatChangeTime formats the time of a change for --at, which shows the state after the change: it rounds up to a
@@ -209,33 +198,58 @@ func formatChangeTime(t *time.Time) string {
 	return t.Add(time.Millisecond - 1).Truncate(time.Millisecond).Format("2006-01-02T15:04:05.000Z07:00")
 }
 
-func printVersions(o *options, items []versionItem) error {
+// alignedRows of a table are in memory at a time, and have the same column widths.
+const alignedRows = 10_000
+
+// printVersions prints any number of versions in bounded memory, with who as the table of their actors.
+func printVersions(o *options, items iter.Seq[versionItem], who bool) error {
 	if o.json() {
-		return printJSON(items)
+		return printJSONList(items)
 	}
-	if len(items) == 0 {
+	header, cells := "STATE\tSIZE\tSINCE\tUNTIL\tKEPT UNTIL\tPATH", versionItem.cells
+	if who {
+		header, cells = "STATE\tWHEN\tKEY\tHOST\tUSER\tPROGRAM\tJOB\tPATH", versionItem.actorCells
+	}
+	w, rows, lacksActor := newTable(stdout, header), 0, false
+	for i := range items {
+		p := printed(i.Path)
+		if i.Kind == eggs.KindDirectory.String() {
+			p += "/"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\n", i.State, cells(i), p)
+		lacksActor = lacksActor || i.Actor == nil
+		rows++
+		if rows%alignedRows == 0 {
+			_ = w.Flush() // stdout remembers an error
+		}
+	}
+	if rows == 0 {
 		o.say("nothing was deleted or replaced there, or nothing of it is kept")
 		return nil
 	}
-	w := newTable(stdout, "STATE\tSIZE\tSINCE\tUNTIL\tKEPT UNTIL\tPATH")
-	for _, i := range items {
-		size, kept, p := humanize.IBytes(uint64(i.Size)), "-", printed(i.Path)
-		if i.Kind == eggs.KindDirectory.String() {
-			size, p = "-", p+"/"
-		}
-		if i.KeptUntil != nil {
-			kept = i.KeptUntil.Format(time.RFC3339)
-		}
-		if i.KeptLast {
-			kept += " or a newer one"
-		}
-		if i.LegalHold {
-			kept += " (legal hold)"
-		} else if i.LockedUntil != nil {
-			kept += " (locked until " + i.LockedUntil.Format(time.RFC3339) + ")"
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", i.State, size, formatChangeTime(&i.Since),
-			formatChangeTime(i.Until), kept, p)
+	err := w.Flush()
+	if who && lacksActor {
+		o.say("some actors are not recorded, or not visible to this key: see 'eggs snapshots --help'")
 	}
-	return w.Flush()
+	return err
+}
+
+// cells returns the columns SIZE, SINCE, UNTIL and KEPT UNTIL.
+func (i versionItem) cells() string {
+	size, kept := humanize.IBytes(uint64(i.Size)), "-"
+	if i.Kind == eggs.KindDirectory.String() {
+		size = "-"
+	}
+	if i.KeptUntil != nil {
+		kept = i.KeptUntil.Format(time.RFC3339)
+	}
+	if i.KeptLast {
+		kept += " or a newer one"
+	}
+	if i.LegalHold {
+		kept += " (legal hold)"
+	} else if i.LockedUntil != nil {
+		kept += " (locked until " + i.LockedUntil.Format(time.RFC3339) + ")"
+	}
+	return fmt.Sprintf("%s\t%s\t%s\t%s", size, formatChangeTime(&i.Since), formatChangeTime(i.Until), kept)
 }

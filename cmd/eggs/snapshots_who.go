@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/history"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/display"
 	"eggsfs/internal/model/auth"
@@ -64,32 +65,22 @@ func showActors(ctx context.Context, o *options, c *client.Client, paths []strin
 			return err
 		}
 		for _, item := range more {
-			item.Actor = actorItemOf(item.actor, keys[item.actor.GetKey()])
-			if item.movedAway {
-				item.State = "elsewhere"
-			}
-			items = append(items, item)
+			items = append(items, item.withActor(keys[item.actor.GetKey()]))
 		}
 	}
-	if o.json() || len(items) == 0 {
-		return printVersions(o, items)
-	}
-	w := newTable(stdout, "STATE\tWHEN\tKEY\tHOST\tUSER\tPROGRAM\tJOB\tPATH")
-	for _, i := range items {
-		p := printed(i.Path)
-		if i.Kind == eggs.KindDirectory.String() {
-			p += "/"
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", i.State, formatChangeTime(i.Until), i.Actor.cells(), p)
-	}
-	if err := w.Flush(); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(items, func(i versionItem) bool { return i.Actor == nil }) {
-		o.say("some actors are not recorded, or not visible to this key: see 'eggs snapshots --help'")
-	}
-	return nil
+	return printVersions(o, slices.Values(items), true)
 }
+
+// withActor returns an item as --who shows it.
+func (i versionItem) withActor(keyName string) versionItem {
+	i.Actor = actorItemOf(i.actor, keyName)
+	if i.movedAway {
+		i.State = history.Elsewhere
+	}
+	return i
+}
+
+func (i versionItem) actorCells() string { return formatChangeTime(i.Until) + "\t" + i.Actor.cells() }
 
 // endedVersionsAt is versionsAt without current versions. It begins with what has happened to the directory at p, or
 // to the highest directory above p that is gone.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -32,6 +33,9 @@ volumes, it shows the usage and limits of the 20 fullest. It counts the named sn
 their schedules, and lists the newest snapshots and the schedules that create none. It shows
 the lag and state of up to 20 mirrors, and the snapshots that mirrors have abandoned.
 
+Without a key, it says whether the mounts of this machine wait for the cluster, and why they
+have refused your last calls, with the remedies. It then takes none of the flags below.
+
 ` + notifyHelp + `
 
 With --exit-code: 0 healthy, 1 degraded, 2 unavailable.
@@ -50,7 +54,9 @@ Otherwise: ` + exitCodes,
 	}
 	cmd.Flags().BoolVar(&exit, "exit-code", false, "exit with 0 if healthy, 1 if degraded, 2 if unavailable")
 	notify.add(cmd.Flags())
-	return cmd
+	var keyFlags []string // a monitor must not take the state of a mount for that of the cluster
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { keyFlags = append(keyFlags, f.Name) })
+	return o.withoutKey(cmd, o.statusOfMounts, keyFlags...)
 }
 
 // showStatus prints the status. With exit, the health is the exit code.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,6 +54,11 @@ A version that the cluster knows to be lost is never restored: without --at, the
 one is. --lost replaces each lost file at or below PATH by its newest intact version, as is
 needed after the restore of an old backup.
 
+Without a key, undelete copies from .snapshot with your own rights. The copy belongs to you,
+and shares the blocks of a large file. -r without --at undoes the last removal: the deletions
+since the last pause of a minute, or of a second in which a file was written. It restores
+no policies.
+
 To restore from a named snapshot, use 'eggs snapshot restore'.
 
 Restored paths are printed to standard output, and failures to standard error.
@@ -61,11 +67,14 @@ Restored paths are printed to standard output, and failures to standard error.
 		Example: `  eggs undelete /data/report.pdf
   eggs undelete --as report.old.pdf /data/report.pdf
   eggs undelete -r --at 18:30 --dry-run /home/me/project`,
-		RunE: func(cmd *cobra.Command, paths []string) error {
+		PreRunE: func(_ *cobra.Command, paths []string) error {
 			if r.As != "" && len(paths) > 1 {
 				return usageError{errors.New("undelete: --as is for one PATH")}
 			}
 			r.At = at.time
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, paths []string) error {
 			if private.Options(&r).ReplaceLost {
 				if err := refuseFlags(cmd, "with --lost", "at", "as"); err != nil {
 					return err
@@ -84,7 +93,8 @@ Restored paths are printed to standard output, and failures to standard error.
 	f.BoolVar(&r.Replace, "replace", false, "replace existing files, which become old versions")
 	f.BoolVarP(&r.DryRun, "dry-run", "n", false, "print what would be restored, and change nothing")
 	f.BoolVar(&private.Options(&r).ReplaceLost, "lost", false, "replace lost files by their newest intact versions")
-	return o.withUnfinished(cmd)
+	onMount := func(ctx context.Context, paths []string) error { return o.undeleteOnMount(ctx, paths, r) }
+	return o.withoutKey(o.withUnfinished(cmd), o.onMounts(onMount), "lost", "unfinished")
 }
 
 func (o *options) undelete(ctx context.Context, c *client.Client, paths []string, r client.Restore) error {
@@ -92,9 +102,7 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 	if err != nil {
 		return err
 	}
-	all := []undeleted{}
-	var failed []error
-	restored := 0
+	out := undeleteReport{o: o, dryRun: r.DryRun}
 	bare := false // the last restored entry is a directory without its content
 	r.Each = func(p string, v client.Version, err error) {
 		bare = err == nil && v.Target.IsDir() && v.Attr != nil && !r.Recursive
@@ -102,25 +110,11 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 		if v.Attr != nil && !v.Target.IsDir() {
 			u.Size = v.Attr.Size
 		}
-		if err == nil {
-			restored++
-		} else {
-			err = nameTakenAdvice(p, v.Target, r, err)
-			u.Error = userMessage(err)
-			failed = append(failed, err)
-		}
 		if err == nil && lost.skipped == p {
 			u.AsOf = new(v.From.Std().UTC())
 			o.say("%s: newer content is lost; this version is of %s", quoted(p), formatChangeTime(u.AsOf))
 		}
-		if o.json() {
-			all = append(all, u)
-		} else if err == nil {
-			fmt.Fprintln(stdout, printed(p))
-		}
-		if u.Unfinished {
-			o.say("%s: this version is unfinished, it was never published", quoted(p))
-		}
+		out.add(u, nameTakenAdvice(p, v.Target, r, err))
 	}
 	for _, p := range paths {
 		p, err := fspath.Clean(p)
@@ -130,38 +124,70 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 		if err := checkAs(ctx, c, p, r.As); err != nil {
 			return err
 		}
-		reported, before := len(failed), restored
+		reported, before := len(out.failed), out.restored
 		bare = false
 		err = c.Restore(ctx, p, r)
 		switch {
-		case errors.Is(err, eggs.NotExist) && len(failed) == reported && o.mounted.mistaken[p]:
-			failed = append(failed, plainError{quoted(p) + ": not a path in the cluster", err}) // nothing is lost
-		case err != nil && len(failed) == reported:
+		case errors.Is(err, eggs.NotExist) && len(out.failed) == reported && o.mounted.mistaken[p]:
+			// Nothing is lost.
+			out.failed = append(out.failed, plainError{quoted(p) + ": not a path in the cluster", err})
+		case err != nil && len(out.failed) == reported:
 			if at := pathOf(err); at != "" {
 				p = at
 			}
-			failed = append(failed, nameTakenAdvice(p, 0, r, err))
-		case err == nil && restored == before && !r.Recursive:
+			out.failed = append(out.failed, nameTakenAdvice(p, 0, r, err))
+		case err == nil && out.restored == before && !r.Recursive:
 			o.explainNothingRestored(ctx, c, p)
 		case bare:
 			o.say("%s was restored empty: -r restores its contents", quoted(p))
 		}
 	}
-	if o.json() {
-		if err := printJSON(all); err != nil {
+	return out.finish()
+}
+
+// undeleteReport prints the outcomes of undelete.
+type undeleteReport struct {
+	o        *options
+	dryRun   bool
+	all      []undeleted // for JSON
+	failed   []error
+	restored int
+}
+
+func (r *undeleteReport) add(u undeleted, err error) {
+	if err == nil {
+		r.restored++
+	} else {
+		u.Error = userMessage(err)
+		r.failed = append(r.failed, err)
+	}
+	if r.o.json() {
+		r.all = append(r.all, u)
+	} else if err == nil {
+		fmt.Fprintln(stdout, printed(u.Path))
+	}
+	if u.Unfinished {
+		r.o.say("%s: this version is unfinished, it was never published", quoted(u.Path))
+	}
+}
+
+// finish prints the summary, and returns the failures.
+func (r *undeleteReport) finish() error {
+	if r.o.json() {
+		if err := printJSONList(slices.Values(r.all)); err != nil {
 			return err
 		}
 	}
 	done, notDone := "restored", "failed"
-	if r.DryRun {
+	if r.dryRun {
 		done, notDone = "would be restored", "would fail"
 	}
-	summary := display.Count(restored, "entry") + " " + done
-	if len(failed) > 0 {
-		summary += fmt.Sprintf(", %d %s", len(failed), notDone)
+	summary := display.Count(r.restored, "entry") + " " + done
+	if len(r.failed) > 0 {
+		summary += fmt.Sprintf(", %d %s", len(r.failed), notDone)
 	}
-	o.say("%s", summary)
-	return allOf(restored+len(failed), failed)
+	r.o.say("%s", summary)
+	return allOf(r.restored+len(r.failed), r.failed)
 }
 
 // checkAs refuses a reserved name for what is restored at p. as may be empty.

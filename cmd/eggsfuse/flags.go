@@ -18,12 +18,14 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/fuse"
+	"eggsfs/internal/mount/mountctl"
 	"eggsfs/internal/settings/unitflag"
 )
 
 const long = `eggsfuse mounts EggsFS, or its directory SUBDIR, at MOUNTPOINT. It returns once the
 mount is ready, and a daemon keeps running in the background. ADDR is HOST[:PORT] of any
-node of the cluster; the default is $EGGS_CLUSTER, or else 127.0.0.1:3447.
+node of the cluster; the default is $EGGS_CLUSTER, or else 127.0.0.1:3447. As for NFS,
+ADDR:/SUBDIR means ADDR/SUBDIR.
 
 Files are write-once, unless their directory has the policy files=changeable. The handle
 that creates a file can write to it freely; close(2) returns when the file is durable and
@@ -131,6 +133,8 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	unitflag.Size(f, &m.SpillMax, "spill-max", 64<<30, "total size limit of spilled files")
 	unitflag.Size(f, new(int64), "change-max", 256<<20, "ignored: changeable files have no size limit")
 	f.BoolVar(&m.NoLinks, "no-links", false, "make link(2) fail with EPERM")
+	f.BoolVar(&m.NoUserPolicy, "no-user-policy", false,
+		"keep the owners of directories from setting files=changeable or write-once without a key")
 	f.BoolVar(&m.CrossVolumes, "cross-volumes", false,
 		"allow entering the volumes below the mounted directory; this trusts all their keys")
 	f.BoolVar(&m.NoACL, "no-acl", false, "check only modes; setfacl(1) fails (-o noacl)")
@@ -250,12 +254,12 @@ func (s *settings) readTimeout(f *pflag.FlagSet) error {
 	return nil
 }
 
-// parseSource reads ADDR[,ADDR…][/SUBDIR].
+// parseSource reads ADDR[,ADDR…][/SUBDIR]. A colon may precede the slash, as for NFS and CephFS.
 func (s *settings) parseSource(source string) error {
 	if source == "" {
 		source = "127.0.0.1"
 	}
-	list, subdir, _ := strings.Cut(source, "/")
+	list, subdir := mountctl.SplitSource(source)
 	s.subdir = strings.Trim(subdir, "/")
 	for _, a := range strings.Split(list, ",") {
 		if a = strings.TrimSpace(a); a == "" {
@@ -265,11 +269,11 @@ func (s *settings) parseSource(source string) error {
 		if err != nil {
 			host, port = strings.Trim(a, "[]"), defaultPort
 			if strings.Contains(host, ":") && net.ParseIP(host) == nil {
-				return fmt.Errorf("%q: an address is HOST[:PORT]", a)
+				return fmt.Errorf("%q: an address is HOST[:PORT], as in 10.0.0.1:3447:/SUBDIR", a)
 			}
 		}
 		if _, err := strconv.ParseUint(port, 10, 16); err != nil || host == "" {
-			return fmt.Errorf("%q: an address is HOST[:PORT]", a)
+			return fmt.Errorf("%q: an address is HOST[:PORT], as in 10.0.0.1:3447:/SUBDIR", a)
 		}
 		s.addrs = append(s.addrs, net.JoinHostPort(host, port))
 	}

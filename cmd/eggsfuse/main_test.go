@@ -319,6 +319,10 @@ func TestSettings(t *testing.T) {
 		subdir string
 	}{
 		{"h", []string{"h:3447"}, ""},
+		{"h:/a", []string{"h:3447"}, "a"},
+		{"h:1,g:2:/a:/b", []string{"h:1", "g:2"}, "a:/b"},
+		{"[::1]:/", []string{"[::1]:3447"}, ""},
+		{"fd00::/a", []string{"[fd00::]:3447"}, "a"},
 		{"h:1,g/a/b/", []string{"h:1", "g:3447"}, "a/b"},
 		{"[::1]:5,::1", []string{"[::1]:5", "[::1]:3447"}, ""},
 	} {

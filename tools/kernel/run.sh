@@ -1,7 +1,7 @@
 #!/bin/bash
 # run.sh KERNEL PROGRAMS OUT PATTERN [FLAG...]: boots the kernel that fetch.sh has put into the folder KERNEL, under qemu
-# and without a network. There it runs TestMainJob, TestNFS* and the tests of package fuse, if they match PATTERN. PROGRAMS
-# has the static programs and test binaries. The FLAGs are for fuse.test.
+# and without a network. There it runs TestMainJob, TestKeylessRights, TestNFS* and the tests of package fuse, if they
+# match PATTERN. PROGRAMS has the static programs and test binaries. The FLAGs are for fuse.test.
 #
 # OUT/passed lists the tests that have passed, which RESUME=1 leaves out. A skipped test counts as failed.
 set -euo pipefail
@@ -14,7 +14,7 @@ chmod 755 "$root"
 [ -n "${RESUME:-}" ] || rm -f "$out/passed" "$out/console.log"
 touch "$out/passed"
 
-real='^Test(MainJob|NFS)' # these are of package jepsen, and run the real programs
+real='^Test(MainJob|KeylessRights|NFS)' # these are of package jepsen, and run the real programs
 list() { [ ! -e "$programs/$1" ] || EGGS_TEST_BIN=$programs "$programs/$1" -test.list "$2"; }
 chosen=$({ list fuse.test '^Test' && list jepsen.test "$real"; } | grep -E "$pattern") ||
   { echo "kernel test: no test matches $pattern" >&2; exit 1; }

@@ -29,7 +29,7 @@ type Mount struct {
 // let a volume name paths or ports of the host, or run set-user-id programs.
 var mountOptions = map[string]func(value string) error{
 	"ro": nil, "noatime": nil, "soft": nil, "write_behind": nil, "no_links": nil, "local_locks": nil,
-	"cache_size": checkSize, "timeout": checkPositiveDuration,
+	"no_user_policy": nil, "cache_size": checkSize, "timeout": checkPositiveDuration,
 	"dir_timeout": checkDuration, "file_timeout": checkDuration, "negative_timeout": checkDuration,
 }
 

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"eggsfs/eggs"
 )
 
 // NoTimeout is the Config.Timeout of a client that waits for the cluster without limit.
@@ -18,6 +20,7 @@ const (
 // waits counts the calls that have been retrying for long.
 type waits struct {
 	stalled atomic.Int64
+	kind    atomic.Uint32 // of the last failed attempt
 
 	mu     sync.Mutex
 	logged int       // calls that have waited for logWaitAfter
@@ -37,12 +40,16 @@ func (c *Client) Hard() bool { return c.cfg.Timeout >= NoTimeout }
 // Stalled reports whether some call has been retrying for a second or more.
 func (c *Client) Stalled() bool { return c.waits.stalled.Load() > 0 }
 
+// StallKind returns the kind of error with which the last attempt of a call has failed.
+func (c *Client) StallKind() eggs.Kind { return eggs.Kind(c.waits.kind.Load()) }
+
 // Retrying records that an attempt of a call has failed. A client that waits without limit logs one warning, however
 // many calls wait. w.End must be called when the call returns.
 func (c *Client) Retrying(w *Wait, cause error) {
 	if w.c == nil {
 		w.c, w.since = c, time.Now()
 	}
+	c.waits.kind.Store(uint32(eggs.KindOf(cause)))
 	waited := time.Since(w.since)
 	if !w.stalled && waited >= stalledAfter {
 		w.stalled = true

@@ -1,5 +1,5 @@
-// Package mountctl is what the command line asks a mount. It asks through an open file of the mount, by ioctl(2). So
-// the kernel has checked that the user may read the file, and nothing can collide with a user's attributes.
+// Package mountctl is what the command line asks a mount: by ioctl(2) on an open file, or by unlisted extended
+// attributes (attributes.go). Either way the kernel checks the user's permissions first.
 package mountctl
 
 import (

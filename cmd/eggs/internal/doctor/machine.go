@@ -19,6 +19,7 @@ import (
 
 	"eggsfs/cmd/eggs/internal/nodeaddr"
 	"eggsfs/internal/display"
+	"eggsfs/internal/mount/mountctl"
 )
 
 const (
@@ -140,7 +141,7 @@ func checkMounts(table string, own nodeaddr.Cluster) findings {
 	for i, m := range mounts {
 		wg.Go(func() {
 			// The source is ADDR[,ADDR…][/SUBDIR], unless the option fsname has replaced it.
-			if addrs, _, _ := strings.Cut(m.Source, "/"); own.Excludes(strings.Split(addrs, ",")) {
+			if addrs, _ := mountctl.SplitSource(m.Source); own.Excludes(strings.Split(addrs, ",")) {
 				each[i].add(OK, "", "the mount at %s is not checked: %s is not an address of this cluster",
 					display.Quote(m.Mountpoint), addrs)
 			} else {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/mount/mountctl"
 )
 
 const (
@@ -47,6 +49,17 @@ func Read(file string) Table {
 	return all
 }
 
+// Mounts returns the mounts of EggsFS that no other mount hides.
+func (t Table) Mounts() Table {
+	return slices.DeleteFunc(slices.Clone(t), func(m *mountinfo.Info) bool {
+		if m.FSType != fsType {
+			return true
+		}
+		top, _ := t.mountOf(m.Mountpoint)
+		return top != m
+	})
+}
+
 // Locate reports whether a path, which need not exist, lies on an EggsFS mount. It follows only the symlinks of local
 // file systems.
 func (t Table) Locate(p string) (Location, bool) {
@@ -62,7 +75,7 @@ func (t Table) Locate(p string) (Location, bool) {
 	if m == nil || m.FSType != fsType {
 		return Location{}, false
 	}
-	addresses, subdir, _ := strings.Cut(m.Source, "/")
+	addresses, subdir := mountctl.SplitSource(m.Source)
 	l := Location{
 		Mountpoint: m.Mountpoint, Addresses: addresses,
 		Base:  path.Join("/", subdir, strings.TrimSuffix(m.Root, "//deleted")),

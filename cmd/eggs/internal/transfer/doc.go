@@ -6,6 +6,8 @@
 // machine or of the cluster. Below its arguments a copy reaches every inode through its open directory, never by a
 // path. So it follows no symlink, even if another user modifies the trees meanwhile.
 //
+// Folder copies single entries within a mount, for a user without a key.
+//
 // A copy runs once. Its Run returns the errors of the sources that could not be started, and tells a Reporter
 // everything else. The package prints nothing and knows no exit codes.
 package transfer

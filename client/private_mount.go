@@ -1,0 +1,46 @@
+package client
+
+import (
+	"context"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// These private methods have types of this package, so package selfservice declares and documents them.
+
+func (p privateMethods) Client() *Client { return p.c }
+
+func (p privateMethods) StallKind() eggs.Kind { return p.c.rpc.StallKind() }
+
+func (privateMethods) IsAnnouncement(v Version) bool { return v.isAnnouncement() }
+
+func (p privateMethods) PastAfter(
+	ctx context.Context, dir eggs.InodeID, after uint64, limit uint32, f func([]Version) error,
+) error {
+	return p.c.pastAfter(ctx, dir, after, limit, f)
+}
+
+func (p privateMethods) FreshStat(ctx context.Context, id eggs.InodeID) (Attr, error) {
+	answer, err := p.c.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(id.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(id)}}},
+	})
+	if err != nil {
+		return Attr{}, fail("Stat", id, "", err)
+	}
+	found := answer.GetStat().GetAttrs()
+	if len(found) == 0 || found[0].GetId() == 0 {
+		return Attr{}, fail("Stat", id, "", eggs.NotExist)
+	}
+	return attrOf(found[0]), nil
+}
+
+func (p privateMethods) SubdirectoriesAfter(ctx context.Context, dir eggs.InodeID, after uint64, limit uint32) (
+	names []string, next uint64, end bool, err error,
+) {
+	page, err := p.c.queryDir(ctx, &wire.ReadDir{Dir: uint64(dir), After: after, Limit: limit, Dirs: true})
+	for _, e := range page.GetEntries() {
+		names = append(names, entryOf(e).Name)
+	}
+	return names, page.GetNext(), page.GetEnd(), fail("Subdirectories", dir, "", err)
+}

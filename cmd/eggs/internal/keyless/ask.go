@@ -1,0 +1,167 @@
+// Package keyless does for a user without a key what commands otherwise ask the cluster for. It reads the attributes of
+// package mountctl and makes ordinary system calls, so it has no rights beyond the user's. Its paths are local ones. It
+// prints nothing.
+package keyless
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"iter"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/mount/mountctl"
+)
+
+// ErrOldMount is the error of a mount that does not have the attributes.
+var ErrOldMount = errors.New("the mount is too old to answer without a key: ask your administrator to upgrade it")
+
+var errNoAnswer = errors.New("past times, snapshots and mounts for NFS answer only with a key")
+
+// kinds decide the exit codes of system calls.
+var kinds = map[unix.Errno]eggs.Kind{
+	unix.ENOENT: eggs.NotExist, unix.EEXIST: eggs.Exist, unix.ENOTDIR: eggs.NotDir, unix.EISDIR: eggs.IsDir,
+	unix.EACCES: eggs.Permission, unix.EPERM: eggs.Permission, unix.EROFS: eggs.ReadOnly, unix.EDQUOT: eggs.Quota,
+	unix.ENOSPC: eggs.NoSpace, unix.ETIMEDOUT: eggs.Timeout, unix.ENOTCONN: eggs.Unavailable,
+}
+
+// Error is the failure of an operation on a path that the user has named.
+type Error struct {
+	Op, Path string
+	Kind     eggs.Kind
+	Cause    error
+}
+
+func (e *Error) Error() string   { return e.Op + " " + display.Quote(e.Path) + ": " + e.Cause.Error() }
+func (e *Error) Unwrap() error   { return e.Kind }
+func (e *Error) Is(x error) bool { return errors.Is(e.Cause, x) }
+
+// Fail returns an Error for that of a system call, without the paths in it. It returns nil and an Error as they are.
+func Fail(op, p string, err error) error {
+	if _, done := err.(*Error); err == nil || done {
+		return err
+	}
+	if errno, ok := errors.AsType[unix.Errno](err); ok {
+		return &Error{op, p, kinds[errno], errno}
+	}
+	return &Error{op, p, eggs.KindOf(err), err}
+}
+
+// explain translates the errnos that package mountctl gives a meaning.
+func explain(err error) error {
+	switch err {
+	case unix.ENOTSUP:
+		return ErrOldMount
+	case unix.ENODATA:
+		return errNoAnswer
+	}
+	return err
+}
+
+// get reads an attribute.
+func get[T any](p, name string) (answer T, err error) {
+	value := make([]byte, mountctl.MaxValue)
+	n, err := unix.Getxattr(p, name, value)
+	for err == unix.EINTR {
+		n, err = unix.Getxattr(p, name, value)
+	}
+	if err != nil {
+		return answer, explain(err)
+	}
+	return answer, json.Unmarshal(value[:n], &answer)
+}
+
+// list yields the items of an attribute with pages, from a cursor on. An error ends it.
+func list[T any](ctx context.Context, p, name, cursor string) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		for {
+			page, err := get[mountctl.Page[T]](p, name+"."+cursor)
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				yield(*new(T), err)
+				return
+			}
+			for _, item := range page.Items {
+				if !yield(item, nil) {
+					return
+				}
+			}
+			if cursor = page.Next; cursor == "" {
+				return
+			}
+		}
+	}
+}
+
+// Usage returns what is in a directory and below it.
+func Usage(dir string) (mountctl.Usage, error) {
+	u, err := get[mountctl.Usage](dir, mountctl.UsageAttr)
+	return u, Fail("read the usage of", dir, err)
+}
+
+// Policy returns what applies to new files in a directory.
+func Policy(dir string) (mountctl.Policy, error) {
+	p, err := get[mountctl.Policy](dir, mountctl.PolicyAttr)
+	return p, Fail("read the policies of", dir, err)
+}
+
+// Subdirs returns the sorted names of the directories in a directory. It lists no files.
+func Subdirs(ctx context.Context, dir string) (names []string, err error) {
+	for name, err := range list[[]byte](ctx, dir, mountctl.SubdirsAttr, "") {
+		if err != nil {
+			return nil, Fail("list", dir, err)
+		}
+		names = append(names, string(name))
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// SetFiles sets the tag files of a directory.
+func SetFiles(dir, value string) error {
+	const op = "set the policy of"
+	err := unix.Setxattr(dir, mountctl.FilesAttr, []byte(value), 0)
+	if err == unix.EPERM {
+		refused, _ := get[[]mountctl.Refusal](dir, mountctl.RefusedAttr) // otherwise the errno has to do
+		if n := len(refused); n > 0 && refused[n-1].Call == "setxattr" {
+			return &Error{op, dir, eggs.Permission, errors.New(refused[n-1].Cause)}
+		}
+	}
+	return Fail(op, dir, explain(err))
+}
+
+// FindAbove returns the absolute path of the directory id, which is dir or above it. It returns "" if the mount does
+// not show that.
+func FindAbove(dir string, id eggs.InodeID) string {
+	p, err := realPath(dir)
+	var first, st unix.Stat_t
+	if err != nil || unix.Stat(p, &first) != nil {
+		return ""
+	}
+	for ; unix.Stat(p, &st) == nil && st.Dev == first.Dev; p = filepath.Dir(p) {
+		if st.Ino == id.Ino() {
+			return p
+		}
+		if p == "/" {
+			break
+		}
+	}
+	return ""
+}
+
+// realPath returns the absolute path of what exists at p, without symlinks.
+func realPath(p string) (string, error) {
+	if !filepath.IsAbs(p) {
+		dir, err := unix.Getwd()
+		if err != nil {
+			return "", err
+		}
+		p = dir + "/" + p
+	}
+	return filepath.EvalSymlinks(p)
+}

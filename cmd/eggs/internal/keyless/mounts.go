@@ -1,0 +1,115 @@
+package keyless
+
+import (
+	"cmp"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/moby/sys/mountinfo"
+	"golang.org/x/sys/unix"
+
+	"eggsfs/cmd/eggs/internal/mountpath"
+	"eggsfs/internal/mount/mountctl"
+)
+
+// stateTime is how long a mount may take for its state. Its own request to the cluster takes at most 2 s.
+const stateTime = 5 * time.Second
+
+// ErrSilent is the error of a call that is still waiting.
+var ErrSilent = errors.New("it does not answer")
+
+// Within returns the result of f, or ErrSilent after a time. Then f goes on: a system call cannot be canceled.
+func Within[T any](limit time.Duration, f func() (T, error)) (T, error) {
+	var result T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = f()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return result, err
+	case <-time.After(limit):
+		return *new(T), ErrSilent
+	}
+}
+
+// OnMount reports whether a path, or the nearest directory above it that exists, is on a mount of EggsFS.
+func OnMount(table mountpath.Table, p string) bool {
+	var st unix.Stat_t
+	for unix.Stat(p, &st) != nil {
+		above, _ := Split(p)
+		if above == p {
+			_, located := table.Locate(p)
+			return located
+		}
+		p = above
+	}
+	return slices.ContainsFunc(table.Mounts(), func(m *mountinfo.Info) bool { return deviceOf(m) == st.Dev })
+}
+
+func deviceOf(m *mountinfo.Info) uint64 { return unix.Mkdev(uint32(m.Major), uint32(m.Minor)) }
+
+// Mount is what one mount daemon tells the user.
+type Mount struct {
+	Path string // its first mount point
+	mountctl.State
+	Refused []mountctl.Refusal // with local paths
+	Err     error
+}
+
+// AskMounts asks each mount that the user may use. It touches no path below a mount point.
+func AskMounts(table mountpath.Table) []Mount {
+	points := map[uint64]mountpath.Table{}
+	var devices []uint64
+	for _, m := range table.Mounts() {
+		if points[deviceOf(m)] == nil {
+			devices = append(devices, deviceOf(m))
+		}
+		points[deviceOf(m)] = append(points[deviceOf(m)], m)
+	}
+	all := make([]Mount, len(devices))
+	var asking sync.WaitGroup
+	for i, device := range devices {
+		asking.Go(func() {
+			m, err := Within(stateTime, func() (Mount, error) { return askMount(points[device]) })
+			m.Path, m.Err = cmp.Or(m.Path, points[device][0].Mountpoint), err
+			all[i] = m
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(all, func(m Mount) bool { return m.Err == unix.EACCES })
+}
+
+// askMount asks a daemon through the first of its mount points that the user can reach.
+func askMount(points mountpath.Table) (m Mount, err error) {
+	for _, point := range points {
+		m.Path = point.Mountpoint
+		if m.Refused, err = get[[]mountctl.Refusal](m.Path, mountctl.RefusedAttr); err != unix.EACCES {
+			break
+		}
+	}
+	if err != nil {
+		return m, err
+	}
+	for i, r := range m.Refused {
+		m.Refused[i].Path = localPath(points, string(r.Path))
+	}
+	m.State, err = get[mountctl.State](m.Path, mountctl.StateAttr)
+	return m, err
+}
+
+// localPath converts a path from a daemon's root. It returns nil if none of its mount points shows that.
+func localPath(points mountpath.Table, p string) []byte {
+	for _, m := range points {
+		if below, ok := strings.CutPrefix(p+"/", strings.TrimSuffix(m.Root, "/")+"/"); ok && p != "" {
+			return []byte(path.Join(m.Mountpoint, below))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+package keyless
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/client/history"
+)
+
+// maxRetained names are enough to show a user where the space is.
+const maxRetained = 5
+
+// Retained sums the old versions of a name, with all that was in a removed directory.
+type Retained struct {
+	Path                    string
+	Bytes                   int64 // versions may share blocks
+	Versions                int
+	FirstExpiry, LastExpiry eggs.Time
+}
+
+// add counts a version of d.
+func (r *Retained) add(ctx context.Context, d *Dir, v history.Item) {
+	switch {
+	case v.State == history.Elsewhere, v.MovedAway:
+	case v.Target.IsDir():
+		removed := d.Removed(v)
+		for below, err := range removed.History(ctx) {
+			if err == nil {
+				r.add(ctx, removed, below)
+			}
+		}
+	case v.Size > 0:
+		r.Bytes += v.Size
+		r.Versions++
+		r.FirstExpiry = min(cmp.Or(r.FirstExpiry, v.KeptUntil), v.KeptUntil)
+		r.LastExpiry = max(r.LastExpiry, v.KeptUntil)
+	}
+}
+
+// LargestRetained returns the names below a directory with the most bytes in old versions. It skips what the user may
+// not read, and returns what it has found when ctx ends.
+func LargestRetained(ctx context.Context, dir string) (top []Retained) {
+	keep := func(more ...Retained) {
+		top = slices.DeleteFunc(append(top, more...), func(r Retained) bool { return r.Bytes == 0 })
+		slices.SortStableFunc(top, func(a, b Retained) int { return cmp.Compare(b.Bytes, a.Bytes) })
+		top = top[:min(len(top), maxRetained)]
+	}
+	var sum Retained
+	for v, err := range Existing(dir).History(ctx) {
+		if err != nil {
+			break
+		}
+		if p := Join(dir, string(v.Name)); p != sum.Path {
+			keep(sum)
+			sum = Retained{Path: p}
+		}
+		sum.add(ctx, Existing(dir), v)
+	}
+	keep(sum)
+	names, _ := Subdirs(ctx, dir)
+	for _, name := range names {
+		if ctx.Err() == nil {
+			keep(LargestRetained(ctx, Join(dir, name))...)
+		}
+	}
+	return top
+}

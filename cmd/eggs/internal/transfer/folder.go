@@ -1,0 +1,228 @@
+package transfer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/internal/model/acl"
+)
+
+// Folder is an open directory of a mount, into which single entries of the same mount are copied. A copy shares its
+// blocks, has the attributes of its source as far as the user may set them, and appears atomically.
+type Folder struct {
+	Path string // for the user
+
+	n      *localNode // nil: a dry run would have created it
+	dryRun bool
+	like   *attrs // of its source, if it is new
+}
+
+// Copied describes the source of a copy.
+type Copied struct {
+	Type     fs.FileMode
+	Size     int64
+	WasThere bool   // the name has a directory or the same file, so nothing was copied
+	Lacks    string // the attributes that the copy does not have
+}
+
+// OpenFolder opens a directory. With dryRun its methods change nothing.
+func OpenFolder(path string, dryRun bool) (*Folder, error) {
+	n, err := (&machine{preserve: true}).open(unix.AT_FDCWD, path, path, 0)
+	return &Folder{Path: path, n: n, dryRun: dryRun}, err
+}
+
+// Open opens a subdirectory, and follows no symlink.
+func (f *Folder) Open(name string) (*Folder, error) {
+	n, err := f.n.child(name)
+	if err == nil && !n.a.isDir() {
+		n.close()
+		err = unix.ENOTDIR
+	}
+	return f.below(name, n), err
+}
+
+func (f *Folder) below(name string, n *localNode) *Folder {
+	return &Folder{Path: strings.TrimPrefix(fspath.Join(f.Path, name), "./"), n: n, dryRun: f.dryRun}
+}
+
+// Handle returns a path that leads to the directory even if another user renames it.
+func (f *Folder) Handle() string { return f.n.procPath() }
+
+// Close closes the directory.
+func (f *Folder) Close() {
+	if f.n != nil {
+		f.n.close()
+	}
+}
+
+// Copy gives a name to a copy of the entry at a path. If the name has another file, it fails with EEXIST unless replace
+// is set. A directory is copied without its entries, and returned; the caller fills, finishes and closes it.
+func (f *Folder) Copy(ctx context.Context, path, name string, replace bool) (c Copied, dir *Folder, err error) {
+	from, err := (&machine{preserve: true, source: true}).open(unix.AT_FDCWD, path, path, unix.O_NOFOLLOW)
+	if err != nil {
+		return c, nil, err
+	}
+	defer from.close()
+	c.Type = from.info.Mode().Type()
+	present, err := f.attrsOf(name)
+	if err != nil {
+		return c, nil, err
+	}
+	if from.a.isDir() {
+		c.WasThere = present != nil
+		dir, err = f.copyDir(ctx, from.a, name, present, &c)
+		return c, dir, err
+	}
+	c.Size = from.a.size
+	switch {
+	case present == nil:
+	case present.isDir():
+		return c, nil, unix.EISDIR
+	case f.hasCopy(from, name, present):
+		c.WasThere = true
+		return c, nil, nil
+	case !replace:
+		return c, nil, unix.EEXIST
+	}
+	if !f.dryRun {
+		c.Lacks, err = f.copyFile(ctx, from, name, present)
+	}
+	return c, nil, err
+}
+
+// attrsOf returns the attributes of an entry, or nil if the name is free.
+func (f *Folder) attrsOf(name string) (*attrs, error) {
+	if f.n == nil {
+		return nil, nil
+	}
+	n, err := f.n.child(name)
+	if err != nil {
+		return nil, fspath.UnlessGone(err)
+	}
+	defer n.close()
+	return &n.a, nil
+}
+
+// hasCopy reports whether a name has the content of a file. Size and time do not prove that, since programs set times.
+// So it compares the bytes, unless the file has not changed at all.
+func (f *Folder) hasCopy(from *localNode, name string, present *attrs) bool {
+	a := &from.a
+	if a.kind != present.kind || a.size != present.size || a.symlink != present.symlink {
+		return false
+	}
+	if !a.isRegular() || !a.mtime.Equal(present.mtime) {
+		return !a.isRegular()
+	}
+	n, err := from.side.open(f.n.fd, name, name, unix.O_NOFOLLOW)
+	if err != nil {
+		return false
+	}
+	defer n.close()
+	if n.info.Sys().(*syscall.Stat_t).Ctim == from.info.Sys().(*syscall.Stat_t).Ctim {
+		return true
+	}
+	want, got := sha256.New(), sha256.New()
+	_, wantErr := io.Copy(want, io.NewSectionReader(from.f, 0, a.size))
+	_, gotErr := io.Copy(got, io.NewSectionReader(n.f, 0, a.size))
+	return wantErr == nil && gotErr == nil && bytes.Equal(want.Sum(nil), got.Sum(nil))
+}
+
+func (f *Folder) copyDir(ctx context.Context, like attrs, name string, present *attrs, c *Copied) (*Folder, error) {
+	switch {
+	case present != nil && !present.isDir():
+		return nil, unix.EEXIST
+	case present == nil && f.dryRun:
+		return f.below(name, nil), nil
+	case present == nil:
+		if err := retry(func() error { return unix.Mkdirat(f.n.fd, name, 0o700) }); err != nil {
+			return nil, err
+		}
+	}
+	dir, err := f.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	if present != nil {
+		return dir, nil
+	}
+	// Already now, since the repetition of an interrupted restore leaves the directory as it is.
+	writable := like
+	writable.mode |= 0o700
+	lost, err := preserve(ctx, dir.n, &writable)
+	c.Lacks, dir.like = strings.Join(lost, "; "), &like
+	return dir, err
+}
+
+// Finish gives a directory that Copy has created its final mode and times.
+func (f *Folder) Finish(ctx context.Context) error {
+	if f.like == nil {
+		return nil
+	}
+	return f.n.setModeAndTimes(ctx, f.n.a.mode&^0o700|f.like.mode&0o700, f.like.atime, f.like.mtime)
+}
+
+// copyFile copies anything but a directory. The copy grants no more than replaced, which may be nil.
+func (f *Folder) copyFile(ctx context.Context, from *localNode, name string, replaced *attrs) (string, error) {
+	like, flags := from.a, uint(unix.RENAME_NOREPLACE)
+	if replaced != nil {
+		flags = 0
+	}
+	if replaced != nil && replaced.isRegular() && like.isRegular() {
+		mode, l := grantsOf(&like).Intersect(grantsOf(replaced))
+		like.mode, like.xattrs = mode&(replaced.mode|0o777), acl.With(like.xattrs, accessACL, l)
+	}
+	created, err := f.n.create(ctx, name, &like, from)
+	if err != nil {
+		return "", err
+	}
+	d := created.(*localDraft)
+	defer d.abort()
+	if like.isRegular() {
+		if err := shareContent(ctx, d.f, from.f, like.size); err != nil {
+			return "", err
+		}
+	}
+	lost, err := preserve(ctx, d, &like)
+	if err = cmp.Or(err, d.f.Close()); err != nil {
+		return "", err
+	}
+	if err = retry(func() error { return unix.Renameat2(f.n.fd, d.temp, f.n.fd, name, flags) }); err == nil {
+		d.temp = ""
+	}
+	return strings.Join(lost, "; "), err
+}
+
+func grantsOf(a *attrs) acl.Grants {
+	return acl.Grants{Mode: a.mode, GID: a.gid, ACL: acl.Of(a.xattrs, accessACL)}
+}
+
+// shareContent copies by copy_file_range(2), for which a mount shares blocks.
+func shareContent(ctx context.Context, to, from *os.File, size int64) error {
+	const step = 1 << 30 // bytes between checks for Ctrl-C
+	for size > 0 {
+		n, err := unix.CopyFileRange(int(from.Fd()), nil, int(to.Fd()), nil, int(min(size, step)), 0)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.Is(err, unix.EINTR):
+			continue
+		case err != nil:
+			return err
+		case n == 0:
+			return io.ErrUnexpectedEOF
+		}
+		size -= int64(n)
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/keyless"
+	"eggsfs/cmd/eggs/internal/mountpath"
+	"eggsfs/eggs"
+)
+
+const keylessHelp = `Without a key, these commands take paths on a mount, also relative ones: du, df, policy get,
+policy set DIR files=…, snapshots and undelete. status, sync and warm need no key either.`
+
+// missingKey returns why the user has no key, or nil if there is a key file to try.
+func (o *options) missingKey() error {
+	file := cmp.Or(o.keyFile, client.FindKeyFile())
+	f, err := os.OpenFile(file, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	switch {
+	case err == nil:
+		f.Close()
+	case errors.Is(err, fs.ErrNotExist):
+		return plainError{"there is no key file " + quoted(file), eggs.NotExist}
+	case errors.Is(err, fs.ErrPermission):
+		return plainError{"this user may not read the key file " + quoted(file), eggs.Permission}
+	}
+	return nil
+}
+
+// needsKey returns the error for something that a user without a key has asked for. missing is from missingKey.
+func needsKey(what string, missing error) error {
+	text := fmt.Sprintf("%s, and %v (--key-file names another)\n%s", what, missing, keylessHelp)
+	return plainError{text, missing}
+}
+
+// runFunc is the RunE of a command.
+type runFunc = func(*cobra.Command, []string) error
+
+// withoutKey makes a command call run if the user has no key and has named none. keyFlags need a key.
+func (o *options) withoutKey(cmd *cobra.Command, run runFunc, keyFlags ...string) *cobra.Command {
+	withKey := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, a []string) error {
+		given := cmd.Flags().Changed
+		if o.missingKey() == nil || given("key-file") || slices.ContainsFunc(keyFlags, given) {
+			return withKey(cmd, a)
+		}
+		return run(cmd, a)
+	}
+	return cmd
+}
+
+// onMounts returns a command whose arguments are paths on mounts, by default the working directory.
+func (o *options) onMounts(run func(ctx context.Context, paths []string) error) runFunc {
+	return func(cmd *cobra.Command, paths []string) error {
+		if len(paths) == 0 {
+			paths = []string{"."}
+		}
+		table := mountpath.Read(mountTable)
+		for _, p := range paths {
+			if p == "" {
+				return usageError{errors.New("an empty path")}
+			}
+			if !keyless.OnMount(table, p) {
+				return needsKey(quoted(p)+" is not on a mount of EggsFS", o.missingKey())
+			}
+		}
+		return run(cmd.Context(), paths)
+	}
+}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/keyless"
+	"eggsfs/eggs"
+	"eggsfs/internal/model/policytags"
+	"eggsfs/internal/mount/mountctl"
+)
+
+// mountUsage is du without a key. Like du(1), it goes on after a directory that the user may not read.
+type mountUsage struct {
+	lines  []duLine
+	failed []error
+}
+
+func (o *options) duOnMount(ctx context.Context, paths []string, depth int) error {
+	var u mountUsage
+	for _, p := range paths {
+		switch info, err := os.Lstat(p); {
+		case err != nil:
+			return keyless.Fail("open", p, err)
+		case info.IsDir():
+			u.add(ctx, p, depth)
+		default:
+			u.lines = append(u.lines, fileUsage(p, info.Size()))
+		}
+	}
+	if len(u.lines) > 0 {
+		if err := cmp.Or(ctx.Err(), o.printUsageLines(u.lines)); err != nil {
+			return err
+		}
+	}
+	return allOf(len(u.lines)+len(u.failed), u.failed)
+}
+
+func (u *mountUsage) add(ctx context.Context, dir string, depth int) {
+	used, err := keyless.Usage(dir)
+	var names []string
+	if err == nil && depth > 0 && used.Directories > 0 {
+		names, err = keyless.Subdirs(ctx, dir)
+	}
+	if err != nil {
+		if !errors.Is(err, eggs.NotExist) { // otherwise it was just removed
+			u.failed = append(u.failed, err)
+		}
+		return
+	}
+	for _, name := range names {
+		if ctx.Err() == nil {
+			u.add(ctx, keyless.Join(dir, name), depth-1)
+		}
+	}
+	u.lines = append(u.lines, dirUsage(dir, used))
+}
+
+func (o *options) dfOnMount(_ context.Context, paths []string) error {
+	var r dfReport
+	for _, p := range paths {
+		if info, err := os.Stat(p); err == nil && !info.IsDir() {
+			p, _ = keyless.Split(p)
+		}
+		used, err := keyless.Usage(p)
+		if err != nil {
+			return err
+		}
+		policy, err := keyless.Policy(p)
+		if err != nil {
+			return err
+		}
+		r.Disks = policy.Disks
+		r.Paths = append(r.Paths, dfLineOf(p, used, policy.Space, quotasOnMount(p, policy.Quotas)))
+	}
+	return o.printSpace(r)
+}
+
+func quotasOnMount(dir string, quotas []client.Quota) []quotaLine {
+	return quotaLines(quotas, func(id eggs.InodeID) string { return keyless.FindAbove(dir, id) })
+}
+
+func (o *options) policyOnMount(_ context.Context, a []string) error {
+	p, err := keyless.Policy(a[0])
+	if err != nil {
+		return err
+	}
+	return o.showPolicies(p.Tags, quotasOnMount(a[0], p.Quotas))
+}
+
+func (o *options) setPolicyOnMount(cmd *cobra.Command, a []string) error {
+	if _, _, _, err := policytags.Parse(a[1:]); err != nil {
+		return usageError{err}
+	}
+	value, isFiles := strings.CutPrefix(a[1], "files=")
+	if len(a) > 2 || !isFiles || !slices.Contains(mountctl.FilesValues, value) {
+		return needsKey("all tags but files=changeable, write-once and inherit are for administrators", o.missingKey())
+	}
+	return o.onMounts(func(context.Context, []string) error { return keyless.SetFiles(a[0], value) })(cmd, a[:1])
+}

@@ -1,0 +1,238 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/keyless"
+	"eggsfs/cmd/eggs/internal/mountpath"
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/mount/mountctl"
+)
+
+const (
+	// homeTime is how long status waits for settings on a mount. A leader change takes less.
+	homeTime = 2 * time.Second
+	// explainTime bounds the search for what has filled the quotas, since a user is waiting.
+	explainTime = 10 * time.Second
+)
+
+// avoidSilentHome makes this process ignore the user's settings and key if they are on a mount that does not answer.
+func (o *options) avoidSilentHome() {
+	dir, err := os.UserConfigDir()
+	if _, mounted := mountpath.Read(mountTable).Locate(dir); err != nil || !mounted {
+		return
+	}
+	_, err = keyless.Within(homeTime, func() ([]byte, error) {
+		_, _ = os.ReadFile(filepath.Join(dir, "eggsfs", "eggs.yaml")) // only the wait matters
+		return os.ReadFile(filepath.Join(dir, "eggsfs", "cluster.key"))
+	})
+	if err == keyless.ErrSilent {
+		o.say("note: %s does not answer, so settings and keys in it are ignored", quoted(dir))
+		os.Setenv("XDG_CONFIG_HOME", "/etc")
+	}
+}
+
+// mountsReport is the status without a key. It has the fields of statusReport that a mount can tell.
+type mountsReport struct {
+	Health   string          `json:"health"` // available or unavailable
+	Problems []statusProblem `json:"problems"`
+	Mounts   []pathField     `json:"mounts"`
+	Refused  []refusalItem   `json:"refused"`
+	Notes    []string        `json:"notes"`
+}
+
+// refusalItem is one of the user's calls that a mount has refused.
+type refusalItem struct {
+	pathField
+	Time   time.Time       `json:"time"`
+	Count  int             `json:"count"`
+	Call   string          `json:"call"`
+	Reason mountctl.Reason `json:"reason"`
+	Cause  string          `json:"cause"`
+	Remedy string          `json:"remedy"`
+}
+
+func (o *options) statusOfMounts(cmd *cobra.Command, _ []string) error {
+	mounts := keyless.AskMounts(mountpath.Read(mountTable))
+	if len(mounts) == 0 {
+		return needsKey("this machine has no mount of EggsFS for you", o.missingKey())
+	}
+	if !slices.ContainsFunc(mounts, func(m keyless.Mount) bool { return m.Err != keyless.ErrOldMount }) {
+		return keyless.Fail("read the state of", mounts[0].Path, keyless.ErrOldMount)
+	}
+	r := mountsReport{Health: "available", Problems: []statusProblem{}, Refused: []refusalItem{}, Notes: []string{}}
+	for _, m := range mounts {
+		r.add(cmd.Context(), m)
+	}
+	if o.json() {
+		return printJSON(r)
+	}
+	r.print()
+	return nil
+}
+
+func (r *mountsReport) add(ctx context.Context, m keyless.Mount) {
+	r.Mounts = append(r.Mounts, fieldOf(m.Path))
+	p := problemOfMount(m)
+	if p.What != "" {
+		p.What, p.Subject = "mount "+quoted(m.Path)+": "+p.What, m.Path
+		r.Problems = append(r.Problems, p)
+	}
+	for _, x := range m.Refused {
+		r.Refused = append(r.Refused,
+			refusalItem{fieldOf(string(x.Path)), x.Time.UTC(), x.Count, x.Call, x.Reason, x.Cause, remedyOf(x)})
+	}
+	if p.Unavailable {
+		r.Health = client.Unavailable
+		return
+	}
+	notes, err := keyless.Within(explainTime, func() ([]string, error) {
+		ctx, cancel := context.WithTimeout(ctx, explainTime/2)
+		defer cancel()
+		return explainQuotas(ctx, m.Refused), nil
+	})
+	if err != nil {
+		notes = []string{fmt.Sprintf("read the quotas on %s: %v", quoted(m.Path), err)}
+	}
+	r.Notes = append(r.Notes, notes...)
+}
+
+func problemOfMount(m keyless.Mount) statusProblem {
+	waiting := "no call is waiting"
+	if m.Waiting > 0 {
+		waiting = fmt.Sprintf("%s waiting, since %s", display.Count(m.Waiting, "call"), localTime(m.Since))
+	}
+	switch {
+	case errors.Is(m.Err, keyless.ErrOldMount):
+		return statusProblem{What: m.Err.Error(), Code: "mount-too-old"}
+	case m.Err != nil:
+		return statusProblem{
+			What: m.Err.Error(), Doing: "ask your administrator to mount it again",
+			Unavailable: true, Code: "mount-silent",
+		}
+	case m.Outage != "":
+		return statusProblem{
+			What:        fmt.Sprintf("waiting for the cluster (%s); %s", m.Outage, waiting),
+			Doing:       "waiting programs go on when it answers, and can be killed; tell your administrator",
+			Unavailable: true, Code: "mount-waiting",
+		}
+	case m.Waiting > 0:
+		return statusProblem{
+			What:  "the cluster answers, but there is " + waiting,
+			Doing: "a call waits for a slow transfer, or up to a minute for a machine that has died",
+			Code:  "mount-slow",
+		}
+	}
+	return statusProblem{}
+}
+
+func localTime(t time.Time) string { return t.Local().Format(time.DateTime) }
+
+func remedyOf(r mountctl.Refusal) string {
+	dir := "DIRECTORY"
+	if r.Path != nil {
+		dir = display.ShellWord(filepath.Dir(string(r.Path)))
+	}
+	switch {
+	case r.Reason == mountctl.WriteOnce && r.Linked:
+		return "it has hard links, and the oldest is in a write-once directory: replace it by a copy"
+	case r.Reason == mountctl.WriteOnce:
+		return "files there are write-once; the directory's owner can run: eggs policy set " + dir + " files=changeable"
+	case r.Reason == mountctl.Quota && r.Linked:
+		return "it has hard links, and counts against the quota of each, also another user's: replace it by a copy"
+	case r.Reason == mountctl.Quota:
+		return "a quota is full: see what is left with 'eggs df " + dir + "', or ask your administrator for more"
+	case r.Reason == mountctl.NoSpace:
+		return "the cluster or this machine's disk is full: tell your administrator"
+	case r.Reason == mountctl.PastTime:
+		return "ask the file's owner to restore it, or try a named snapshot: ls .snapshot"
+	case r.Reason == mountctl.ReadOnly:
+		return "past times, snapshots and replicas are read-only: change a copy"
+	}
+	return "ask your administrator"
+}
+
+func (r *mountsReport) print() {
+	var paths []string
+	for _, m := range r.Mounts {
+		paths = append(paths, quoted(m.Path))
+	}
+	fmt.Fprintf(stdout, "%s: %s\n", r.Health, strings.Join(paths, ", "))
+	for _, p := range r.Problems {
+		fmt.Fprintf(stdout, "\n%s\n", p.What)
+		if p.Doing != "" {
+			fmt.Fprintf(stdout, "  %s\n", p.Doing)
+		}
+	}
+	if len(r.Refused) == 0 {
+		fmt.Fprintln(stdout, "\nno refused call of yours is recorded on this machine")
+	}
+	for i, x := range r.Refused {
+		if i == 0 || x.Remedy != r.Refused[i-1].Remedy {
+			fmt.Fprintln(stdout)
+		}
+		fmt.Fprintf(stdout, "%s  %s of %s refused %s: %s\n", localTime(x.Time), x.Call,
+			cmp.Or(quoted(x.Path), "a file"), display.Count(x.Count, "time"), display.Line(x.Cause))
+		if i == len(r.Refused)-1 || x.Remedy != r.Refused[i+1].Remedy {
+			fmt.Fprintf(stdout, "  %s\n", x.Remedy)
+		}
+	}
+	if len(r.Notes) > 0 {
+		fmt.Fprintf(stdout, "\n%s\n", strings.Join(r.Notes, "\n"))
+	}
+}
+
+// explainQuotas describes the quotas above the calls that one of them has refused, as they are now.
+func explainQuotas(ctx context.Context, refused []mountctl.Refusal) (notes []string) {
+	seen := map[eggs.InodeID]bool{}
+	for _, r := range refused {
+		if r.Reason != mountctl.Quota || r.Path == nil {
+			continue
+		}
+		dir := filepath.Dir(string(r.Path))
+		policy, err := keyless.Policy(dir)
+		for errors.Is(err, eggs.NotExist) { // the user has cleaned up
+			dir = filepath.Dir(dir)
+			policy, err = keyless.Policy(dir)
+		}
+		for i, line := range quotasOnMount(dir, policy.Quotas) {
+			if q := policy.Quotas[i]; !seen[q.Dir] {
+				seen[q.Dir] = true
+				notes = append(notes, "quota: "+line.String())
+				notes = append(notes, explainStored(ctx, q, cmp.Or(keyless.FindAbove(dir, q.Dir), dir))...)
+			}
+		}
+	}
+	return notes
+}
+
+// explainStored names the largest old versions below a directory with the limit stored.
+func explainStored(ctx context.Context, q client.Quota, dir string) (notes []string) {
+	if q.MaxStored == 0 || q.Stored <= q.Used.Bytes {
+		return nil
+	}
+	notes = append(notes, fmt.Sprintf("deleted, replaced and unfinished files take %s of that until they expire, or "+
+		"your administrator purges them", humanize.IBytes(uint64(q.Stored-q.Used.Bytes))))
+	for _, x := range keyless.LargestRetained(ctx, dir) {
+		notes = append(notes, fmt.Sprintf("  %s: up to %s in %s, which expire from %s to %s", quoted(x.Path),
+			humanize.IBytes(uint64(x.Bytes)), display.Count(x.Versions, "old version"),
+			localTime(x.FirstExpiry.Std()), localTime(x.LastExpiry.Std())))
+	}
+	if ctx.Err() != nil {
+		notes = append(notes, "  the search was cut short: 'eggs du' shows the deleted bytes of each directory")
+	}
+	return notes
+}

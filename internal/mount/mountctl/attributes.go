@@ -1,0 +1,95 @@
+package mountctl
+
+import (
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
+)
+
+// The attributes of a directory. For names outside its own four namespaces, the kernel requires the right to read or
+// write the inode. Values are JSON. Commands and mounts of different releases exchange them, so fields can only be
+// added.
+//
+// A mount without these attributes answers ENOTSUP. One that has none for a directory answers ENODATA: in an export
+// for NFS, a named snapshot, or a past time. Directories below .snapshot/TIME do have their history.
+const (
+	Prefix     = "eggsfs."
+	UsageAttr  = Prefix + "usage"  // Usage
+	PolicyAttr = Prefix + "policy" // Policy
+	FilesAttr  = Prefix + "files"  // can only be set, to one of FilesValues
+
+	// A dot and Page.Next follow these names, except for the first page.
+	SubdirsAttr = Prefix + "subdirs" // a Page of names
+	HistoryAttr = Prefix + "history" // a Page of history.Item: the old versions, grouped by name
+	// VersionsAttr is HistoryAttr for one name, with its current version. The first cursor is eggs.NameHash in
+	// decimal, since a name may be as long as that of an attribute.
+	VersionsAttr = Prefix + "versions"
+)
+
+// The attributes of the mount, which every inode has. The kernel checks nothing in the namespace system, so on a mount
+// point they answer during an outage.
+const (
+	StateAttr   = "system.eggsfs.state"   // State
+	RefusedAttr = "system.eggsfs.refused" // the caller's last Refusals, oldest first
+)
+
+// MaxValue is the kernel's limit for the value of an attribute, in bytes.
+const MaxValue = 64 << 10
+
+// FilesValues are the values of FilesAttr.
+var FilesValues = []string{"changeable", "write-once", "inherit"}
+
+// Usage is what is in a directory and below it.
+type Usage struct {
+	eggs.Usage
+}
+
+// UsageOf returns the usage in a directory's attributes.
+func UsageOf(a *client.Attr) Usage { return Usage{a.Usage} }
+
+// Policy is what applies to new files in a directory.
+type Policy struct {
+	Tags   eggs.Policies
+	Quotas []client.Quota
+	Space  client.StatFS
+	Disks  health.DiskSpace
+}
+
+// Page is a part of a list.
+type Page[T any] struct {
+	Items []T
+	Next  string `json:",omitempty"` // the cursor of the next page, unless this is the last one
+}
+
+// State says whether a mount's calls wait.
+type State struct {
+	Outage  string    `json:",omitempty"` // the kind of error, if the cluster does not answer
+	Waiting int       // slow calls of all users, except those that wait for a lock
+	Since   time.Time `json:",omitzero"` // when the oldest of them began
+}
+
+// Reason is the kind of a refusal, which decides its remedy.
+type Reason string
+
+// The reasons.
+const (
+	WriteOnce Reason = "write-once"
+	ReadOnly  Reason = "read-only"
+	Quota     Reason = "quota"
+	NoSpace   Reason = "no-space"
+	PastTime  Reason = "past-time"
+	Denied    Reason = "denied"
+)
+
+// Refusal is a system call that the mount has refused.
+type Refusal struct {
+	Time   time.Time // of the last repetition
+	Count  int
+	Call   string
+	Path   []byte `json:",omitempty"` // from the mount's root, if it is known
+	Linked bool   `json:",omitempty"` // the file has hard links, and so no Path: its last name may be another user's
+	Reason Reason
+	Cause  string
+}

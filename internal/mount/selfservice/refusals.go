@@ -1,0 +1,87 @@
+package selfservice
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/lru"
+	"eggsfs/internal/model/acl"
+	"eggsfs/internal/mount/mountctl"
+)
+
+// Limits of Refusals. With them a user's list fits an attribute, and all lists take at most 10 MiB.
+const (
+	maxUsers      = 256 // more than a login node has at a time
+	maxRefusals   = 16  // of each user: a screen
+	maxPathBytes  = 1500
+	maxCauseBytes = 300
+)
+
+// Refusals remembers why each user's last calls were refused, which an errno does not tell.
+type Refusals struct {
+	mu    sync.Mutex
+	byUID lru.Cache[uint32, []mountctl.Refusal]
+}
+
+// NewRefusals returns an empty record.
+func NewRefusals() *Refusals {
+	return &Refusals{byUID: lru.New[uint32, []mountctl.Refusal](maxUsers)}
+}
+
+// ReasonOf classifies an error. It returns "" for those that need no explanation.
+func ReasonOf(err error, inPast bool) mountctl.Reason {
+	switch eggs.KindOf(err) {
+	case eggs.Quota:
+		return mountctl.Quota
+	case eggs.NoSpace:
+		return mountctl.NoSpace
+	case eggs.ReadOnly:
+		if inPast || client.IsReplica(err) {
+			return mountctl.ReadOnly
+		}
+		return mountctl.WriteOnce
+	case eggs.Permission:
+		if inPast && errors.As(err, new(acl.Denial)) {
+			return mountctl.PastTime
+		}
+		return mountctl.Denied
+	}
+	return ""
+}
+
+// Add records a refusal, with the time and the cause of its error. A repetition takes no further entry.
+func (t *Refusals) Add(uid uint32, r mountctl.Refusal, err error) {
+	cause := display.RootCause(err).Error()
+	if e, ok := display.RootCause(err).(*eggs.Error); ok { // its text may name another user's link
+		cause = e.Kind.String()
+	}
+	r.Time, r.Count, r.Cause = time.Now(), 1, cause[:min(len(cause), maxCauseBytes)]
+	if len(r.Path) > maxPathBytes {
+		r.Path = nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	list, _ := t.byUID.Get(uid)
+	i := slices.IndexFunc(list, func(old mountctl.Refusal) bool {
+		return old.Call == r.Call && old.Reason == r.Reason && bytes.Equal(old.Path, r.Path)
+	})
+	if i >= 0 {
+		r.Count += list[i].Count
+		list = slices.Delete(list, i, i+1)
+	}
+	t.byUID.Add(uid, append(list[max(0, len(list)+1-maxRefusals):], r))
+}
+
+// Of returns a user's refusals, oldest first.
+func (t *Refusals) Of(uid uint32) []mountctl.Refusal {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	list, _ := t.byUID.Peek(uid)
+	return append([]mountctl.Refusal{}, list...)
+}
