@@ -5,12 +5,18 @@ import (
 	"cmp"
 	"slices"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 
 // A view of a past time has the entries of then, and the attributes of now. So an inode records the last change that
-// may have let more users reach it, and mounts hide the times before that from them (docs/adr/0058).
+// may have let more users reach it, and what it allowed before such changes (docs/adr/0058).
+
+// maxEarlierAccessBytes bounds an inode's earlier permissions, apart from the latest. They are in its record, which
+// each change of a directory rewrites. That is enough for 30 ACLs of 10 members, or 9 of 50.
+const maxEarlierAccessBytes = 4 << 10
 
 // access is what decides who can read or search an inode.
 type access struct {
@@ -23,7 +29,8 @@ type access struct {
 type accessState struct {
 	access
 	ctime   int64
-	changed *int64 // the record's field AccessChanged; nil if the inode has no access of its own
+	changed *int64    // the record's field AccessChanged; nil if the inode has no access of its own
+	earlier *[][]byte // its field EarlierAccess
 }
 
 // readOrSearch are the bits of a mode that concern a past time. The owner's don't, since the owner can change them.
@@ -48,10 +55,12 @@ func accessStateOf(record any) accessState {
 	switch r := record.(type) {
 	case *DirectoryRecord:
 		parent := cmp.Or(r.Owner, r.LastOwner)
-		return accessState{access{r.Mode, r.Uid, r.Gid, storedACL(r.Xattrs), parent}, r.Ctime, &r.AccessChanged}
+		now := access{r.Mode, r.Uid, r.Gid, storedACL(r.Xattrs), parent}
+		return accessState{now, r.Ctime, &r.AccessChanged, &r.EarlierAccess}
 	case *FileRecord:
 		if !r.isStub() {
-			return accessState{access{r.Mode, r.Uid, r.Gid, storedACL(r.Xattrs), 0}, r.Ctime, &r.AccessChanged}
+			now := access{r.Mode, r.Uid, r.Gid, storedACL(r.Xattrs), 0}
+			return accessState{now, r.Ctime, &r.AccessChanged, &r.EarlierAccess}
 		}
 	}
 	return accessState{}
@@ -78,9 +87,46 @@ func recordAccessChanges[T any, R inodeRecord[T]](a *apply, r *records[T, R]) {
 		switch {
 		case now.changed == nil:
 		case now.mayGrantMore(&s.access.access):
+			if a.version() >= wire.EarlierAccessVersion {
+				now.remember(&s.access)
+			}
 			*now.changed = int64(a.now)
 		case *now.changed == 0 && now.ctime != s.access.ctime: // the ctime has stood for it so far
 			*now.changed = s.access.ctime
 		}
+	}
+}
+
+// remember adds the access that ends now to the earlier ones. A move ends them all: the former path is unknown.
+func (s *accessState) remember(ended *accessState) {
+	if s.parent != ended.parent {
+		*s.earlier = nil
+		return
+	}
+	all := append(*s.earlier, encode(&wire.EarlierAccess{
+		Since: cmp.Or(*s.changed, ended.ctime), Mode: ended.mode, Uid: ended.uid, Gid: ended.gid, Acl: ended.acl,
+	}))
+	first := len(all) - 1
+	for size := 0; first > 0 && size+len(all[first-1]) <= maxEarlierAccessBytes; first-- {
+		size += len(all[first-1])
+	}
+	*s.earlier = all[first:]
+}
+
+// fillEarlierAccess completes the attributes of an inode.
+func fillEarlierAccess(r statestore.Reader, at *wire.Attr) {
+	var record interface{ GetEarlierAccess() [][]byte }
+	if eggs.InodeID(at.Id).IsDir() {
+		record, _ = load[DirectoryRecord](r, key1(tableDirectory, at.Id))
+	} else {
+		record, _ = load[FileRecord](r, key1(tableFile, at.Id))
+	}
+	for _, b := range record.GetEarlierAccess() {
+		e := &wire.EarlierAccess{}
+		if e.UnmarshalVT(b) != nil {
+			at.EarlierAccess = nil // the one before it would stand for its time
+			continue
+		}
+		at.EarlierAccess = append(at.EarlierAccess, e)
 	}
 }

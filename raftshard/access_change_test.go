@@ -74,3 +74,30 @@ func TestAccessChanged(t *testing.T) {
 		}
 	}
 }
+
+// TestEarlierAccess: an inode keeps its latest permissions within a bound, from the last change of protocol 26 on.
+func TestEarlierAccess(t *testing.T) {
+	protocol := uint32(wire.EarlierAccessVersion - 1)
+	x := newLinkShardAt(t, eggs.Root.Shard(), func() uint32 { return protocol })
+	chgrp := func(gid uint32) *wire.Attr {
+		x.do(t, &wire.Verb{Verb: &wire.Verb_SetAttr{SetAttr: &wire.SetAttr{Id: x.dir, Set: setGID, Gid: gid}}})
+		stat := &wire.Stat{Ids: []uint64{x.dir}, EarlierAccess: true}
+		return x.query(&wire.ShardQuery{Query: &wire.ShardQuery_Stat{Stat: stat}}).GetStat().Attrs[0]
+	}
+	was := chgrp(1)
+	if was.EarlierAccess != nil {
+		t.Fatalf("protocol %d has recorded %v", protocol, was.EarlierAccess)
+	}
+	protocol++
+	for gid := uint32(2); gid < 500; gid++ {
+		is := chgrp(gid)
+		n := len(is.EarlierAccess)
+		if last := is.EarlierAccess[n-1]; last.Gid != was.Gid || last.Since != was.AccessChanged {
+			t.Fatalf("%v stands for group %d since %d", last, was.Gid, was.AccessChanged)
+		}
+		if n < min(int(gid)-1, 200) || n > 400 || is.EarlierAccess[0].Gid != gid-uint32(n) {
+			t.Fatalf("group %d has %d earlier ones, from %v on", gid, n, is.EarlierAccess[0])
+		}
+		was = is
+	}
+}

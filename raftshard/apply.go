@@ -34,8 +34,9 @@ type Machine struct {
 	delegates delegateCache
 
 	version    atomic.Uint32            // the latest of the entries that made the state
-	unreported atomic.Uint64            // state.unreported and state.linkWork, for other goroutines
+	unreported atomic.Uint64            // state.usageWork, for other goroutines
 	hasEdges   atomic.Bool              // state.edges is not 0
+	hasPast    atomic.Bool              // state.snapshots is not 0
 	narrow     atomic.Uint64            // as state.narrow
 	hasBlocks  atomic.Bool              // state.blocks is not 0
 	hasDamage  atomic.Bool              // a covered file has a damaged block
@@ -97,8 +98,9 @@ func (m *Machine) Restored(r statestore.Reader) {
 	m.cached, m.due, m.steps, m.gap = nil, 0, nil, edgeGap{}
 	m.delegates.invalidate()
 	st := readState(r)
-	m.unreported.Store(st.unreported + st.linkWork)
+	m.unreported.Store(st.usageWork())
 	m.hasEdges.Store(st.edges > 0)
+	m.hasPast.Store(st.snapshots > 0)
 	m.narrow.Store(st.narrow)
 	m.time.Store(int64(st.time))
 	m.placesChanged.Store(int64(st.time))
@@ -169,6 +171,7 @@ type apply struct {
 	seen        *wire.Result // what a refused CDC verb saw
 	endedLinks  []*wire.EndedLink
 	newPlaces   []*wire.Link
+	recounts    [][]byte // keys of snapshot edges: see recountLater
 
 	dirs      records[DirectoryRecord, *DirectoryRecord]
 	files     records[FileRecord, *FileRecord]
@@ -209,7 +212,7 @@ func (a *apply) run() *wire.ShardReply {
 // after a rollback.
 func (a *apply) start() {
 	a.constructed, a.counted, a.riskless, a.choices, a.purged, a.risks = 0, 0, 0, 0, nil, nil
-	a.endedLinks, a.newPlaces = nil, nil
+	a.endedLinks, a.newPlaces, a.recounts = nil, nil, nil
 	a.dirs.reset(tableDirectory, a.confinedTo())
 	a.files.reset(tableFile, a.confinedTo())
 	a.transient.reset(tableTransient, a.confinedTo())
@@ -233,6 +236,9 @@ func (a *apply) start() {
 		}
 		if v >= wire.LinkPlacesVersion && a.m.version.Load() < wire.LinkPlacesVersion {
 			a.startLinkScan()
+		}
+		if v >= wire.RetainedVersion && a.m.version.Load() < wire.RetainedVersion {
+			a.startVersionScan()
 		}
 	}
 	a.first = max(eggs.Time(a.entry.Clock), a.state.time+1)
@@ -264,6 +270,7 @@ func (a *apply) tick() eggs.Time {
 func (a *apply) finish() {
 	a.flushCoverage()
 	a.flushRisks()
+	a.flushRecounts()
 	a.flush()
 	a.state.time = max(a.state.time, a.first)
 	a.tx.Set([]byte{tableState}, a.state.encode())
@@ -273,8 +280,9 @@ func (a *apply) finish() {
 	a.m.cached, a.m.due, a.m.gap = &cached, a.due, a.gap
 	a.m.version.Store(a.version())
 	a.m.steps.forget(a.purged)
-	a.m.unreported.Store(a.state.unreported + a.state.linkWork)
+	a.m.unreported.Store(a.state.usageWork())
 	a.m.hasEdges.Store(a.state.edges > 0)
+	a.m.hasPast.Store(a.state.snapshots > 0)
 	a.m.narrow.Store(a.state.narrow)
 	a.m.time.Store(int64(a.state.time))
 	a.m.hasBlocks.Store(a.state.blocks > 0)

@@ -54,11 +54,13 @@ type indexed struct {
 	unreported bool  // its usage is not yet reported to its parent
 	owner      uint64
 	total      usage
+	retained   retainedPart
 }
 
 func indexedAs(id eggs.InodeID, d *DirectoryRecord) indexed {
 	return indexed{
 		due: dirDue(id, d), left: d.Left, unreported: d.Changed != 0, owner: d.Owner, total: total(d),
+		retained: retainedPartOf(id, d),
 	}
 }
 
@@ -135,6 +137,20 @@ func load[T any, R interface {
 	return rec, true
 }
 
+// loadRange is load for the first records in a range of keys.
+func loadRange[T any, R interface {
+	*T
+	message
+}](r statestore.Reader, lo, hi []byte, limit int) (all []*T) {
+	r.Scan(lo, hi, false, func(_, v []byte) bool {
+		if rec := new(T); R(rec).UnmarshalVT(v) == nil {
+			all = append(all, rec)
+		}
+		return len(all) < limit
+	})
+	return all
+}
+
 // write stores the changed records and updates their count, and notes what that means for their volumes.
 func (r *records[T, R]) write(tx statestore.Tx, count *uint64, stored *storedChanges) {
 	for i := range r.slots {
@@ -161,6 +177,7 @@ func (r *records[T, R]) write(tx statestore.Tx, count *uint64, stored *storedCha
 func (a *apply) flush() {
 	for i := range a.dirs.slots {
 		a.noteChange(&a.dirs.slots[i])
+		a.sumRetained(&a.dirs.slots[i])
 	}
 	recordAccessChanges(a, &a.dirs)
 	recordAccessChanges(a, &a.files)

@@ -50,6 +50,7 @@ func CheckWith(ctx context.Context, r statestore.Reader, shard eggs.ShardID, tem
 	c.links.finish()
 	c.unreportedLinks()
 	c.places()
+	c.retainedSums()
 	c.stored.finish()
 	c.blocks.finish()
 	c.shapes.finish()
@@ -95,6 +96,7 @@ type checker struct {
 	blocks      *blockChecker
 	nodes       map[uint64]eggs.NodeID // by disk, as far as they were read
 	unassessed  []byte                 // the key of the first span that may be classified wrongly
+	retained    uint64                 // the sum of retainedPart.digest of all directories
 
 	nDirs, nFiles, nTransient, nEdges, nSnapshots, nSpans, nBlocks, nReserved, nUnreported, nNarrow, nAnchors uint64
 }

@@ -7,10 +7,11 @@ import (
 
 // checkedDir is a directory, and what was found in it.
 type checkedDir struct {
-	rec              *DirectoryRecord
-	edges, snapshots uint64
-	ordered, indexed uint64 // edges that the index by name should have, and its entries
-	own, below       usage  // of current edges, and of records of subdirectories
+	rec                *DirectoryRecord
+	edges, snapshots   uint64
+	ordered, indexed   uint64 // edges that the index by name should have, and its entries
+	own, below         usage  // of current edges, and of records of subdirectories
+	retained, received uint64 // bytes of snapshot edges, and of sums
 }
 
 // record returns nil if the directory is not there.
@@ -30,9 +31,9 @@ func (c *checker) dir(id eggs.InodeID) *DirectoryRecord {
 // directories checks each directory together with its edges, its records of subdirectories and its index by name.
 func (c *checker) directories() {
 	dirs, edges, snapshots := c.table(tableDirectory), c.table(tableEdge), c.table(tableSnapshot)
-	subtrees, order := c.table(tableSubtree), c.table(tableOrder)
+	subtrees, order, sums := c.table(tableSubtree), c.table(tableOrder), c.table(tableReceivedSum)
 	for {
-		id, ok := lowestID(dirs, edges, snapshots, subtrees, order)
+		id, ok := lowestID(dirs, edges, snapshots, subtrees, order, sums)
 		if !ok {
 			return
 		}
@@ -53,6 +54,7 @@ func (c *checker) directories() {
 		}
 		c.subtrees(eggs.InodeID(id), d, subtrees, children.Sorted())
 		children.Close()
+		c.receivedSums(eggs.InodeID(id), d, sums)
 		for k := range order.of(id) {
 			if d != nil {
 				d.indexed++
@@ -186,6 +188,7 @@ func (c *checker) snapshot(d *checkedDir, k, v []byte, prev *lastSnapshot) {
 	c.nSnapshots++
 	if c.named(d, dir, hash, name, t); d != nil {
 		d.snapshots++
+		d.retained += s.Retained
 	}
 	marker := s.Target == 0
 	prefix := string(k[:len(k)-8])
@@ -198,6 +201,8 @@ func (c *checker) snapshot(d *checkedDir, k, v []byte, prev *lastSnapshot) {
 		c.fault(5, "%v %q at %d: a past edge has an object lock, and is thin or not owned", dir, name, t)
 	case s.Owned && eggs.InodeID(s.Target).IsDir():
 		c.fault(5, "%v %q at %d: a past edge owns a directory", dir, name, t)
+	case s.Retained > s.Size*bit(s.Owned):
+		c.fault(46, "%v %q at %d: a past edge counts %d bytes, more than it owns", dir, name, t, s.Retained)
 	case s.Thin && !s.Owned:
 		c.fault(5, "%v %q at %d: a past edge is thin and not owned", dir, name, t)
 	}

@@ -3,6 +3,7 @@ package raftshard
 import (
 	"eggsfs/eggs"
 	"eggsfs/internal/spill"
+	"eggsfs/wire"
 )
 
 // miscounted reports a directory that RecountUsage would correct.
@@ -58,11 +59,53 @@ func (c *checker) usage(id eggs.InodeID, d *checkedDir) {
 		c.miscounted(id, "directory %v counts %v in it and %v below; there are %v and %v",
 			id, own, below, d.own, d.below)
 	}
+	if r.Retained != d.retained || r.BelowRetained != d.received {
+		c.miscounted(id, "directory %v counts %d retained bytes in it and %d below; there are %d and %d",
+			id, r.Retained, r.BelowRetained, d.retained, d.received)
+	}
+	if parent := retainedParent(c.r, id, r); parent != r.RetainedIn {
+		c.miscounted(id, "the retained bytes of directory %v count in %x, not in %x", id, r.RetainedIn, parent)
+	}
+	c.retained += retainedPartOf(id, r).digest()
 	_, indexed := c.r.Get(key1(tableUnreported, id))
 	reports := r.Owner != 0 || r.stubs() > 0
 	if indexed != (r.Changed != 0) || r.Changed != 0 && !reports || r.Changed > int64(c.state.time) {
 		c.miscounted(id, "directory %v: it is to be reported since %d, for %x; in the index is %v",
 			id, r.Changed, r.Owner, indexed)
+	}
+}
+
+// receivedSums adds up the retained bytes that were reported to a directory. d is nil if it is not there.
+func (c *checker) receivedSums(id eggs.InodeID, d *checkedDir, sums tableCursor) {
+	for k, v := range sums.of(uint64(id)) {
+		if sum := (&wire.RetainedSum{}); d == nil {
+			c.fault(46, "directory %v has a sum of retained bytes, and is not there", id)
+		} else if c.read(k, v, sum) {
+			d.received += sum.Bytes
+		}
+	}
+}
+
+// digest is linear in the bytes, so the digests of a sum's parts add up to its own.
+func (p retainedPart) digest() uint64 {
+	return (usageSum(usage{files: p.dir, dirs: p.volume}) | 1) * p.bytes
+}
+
+// retainedSums checks the shard's sums against its directories, and the count of what is listed.
+func (c *checker) retainedSums() {
+	var digest, listed uint64
+	c.scan(tableRetainedSum, func(k, v []byte) {
+		if sum := (&wire.RetainedSum{}); c.read(k, v, sum) {
+			digest += retainedPart{sum.Dir, sum.Volume, sum.Bytes}.digest()
+		}
+	})
+	if digest != c.retained {
+		c.fault(46, "the sums of retained bytes differ from those of the shard's directories")
+	}
+	c.scan(tableUnreportedSum, func(_, _ []byte) { listed++ })
+	c.scan(tableUncompared, func(_, _ []byte) { listed++ })
+	if listed != c.state.retainedWork {
+		c.fault(46, "%d unreported sums and versions are counted; there are %d", c.state.retainedWork, listed)
 	}
 }
 

@@ -78,8 +78,8 @@ func (x *storedChecker) finish() {
 // volumeRoot checks what only the root of a volume has.
 func (c *checker) volumeRoot(id eggs.InodeID, d *DirectoryRecord) {
 	if !isVolumeRoot(id, d) {
-		if d.Stored|d.MaxStored != 0 {
-			c.fault(volumeInvariant, "directory %v has a total or a limit of stored bytes, and is no volume's root", id)
+		if d.Stored != 0 {
+			c.fault(volumeInvariant, "directory %v has a total of stored bytes, and is no volume's root", id)
 		}
 		return
 	}

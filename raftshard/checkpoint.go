@@ -13,7 +13,39 @@ import (
 func (a *apply) keep(t *TransientRecord, name string) {
 	if t != nil && a.version() >= wire.WritebackVersion && eggs.CheckName(name) == nil {
 		t.Name, t.KeptDeadline = name, t.Deadline
+		a.noteWriter(t)
 	}
+}
+
+// noteWriter records the client of a checkpoint, unless it is known to have no registration that shows it alive.
+func (a *apply) noteWriter(t *TransientRecord) {
+	if a.version() < wire.SilentWriterVersion {
+		return
+	}
+	t.Writer = 0
+	_, registered := a.tx.Get(key2(tableRegistration, t.Dir, a.req.Client))
+	if registered || eggs.InodeID(t.Dir).Shard() != a.m.shard {
+		t.Writer = a.req.Client
+	}
+}
+
+// idleAfter is for how long a checkpoint must be unchanged before the collector asks about its writer. A client that
+// is evicted while it runs has registered again by then.
+const idleAfter = eggs.Time(2 * time.Minute)
+
+// isIdle reports whether the file is a checkpoint that is to be archived if its writer is silent.
+func (t *TransientRecord) isIdle(now eggs.Time) bool {
+	changed := eggs.Time(t.Deadline) - life(t)
+	return t.Writer != 0 && t.isKept() && t.awaitsArchive() && now-changed >= idleAfter
+}
+
+func (t *TransientRecord) awaitsArchive() bool {
+	return t.ArchivedAs == 0 && t.Adopter == 0 && t.cleanSize() > 0
+}
+
+// isOwnCheckpoint reports whether a snapshot edge has an archived checkpoint of the request's client.
+func (a *apply) isOwnCheckpoint(s *SnapshotRecord) bool {
+	return s.Owned && a.req.Client != 0 && a.files.get(a.tx, eggs.InodeID(s.Target)).GetCheckpointOf() == a.req.Client
 }
 
 // isKept reports whether the file outlasts its deadline. Any verb that ends a file sets another deadline, which ends
@@ -48,6 +80,10 @@ func (a *apply) markArchived(v *wire.MarkArchived) (*wire.Result, error) {
 	}
 	t.ArchivedAs = v.Version
 	a.transient.touch(a.tx, id)
+	if f := a.files.get(a.tx, eggs.InodeID(v.Version)); f != nil && t.Writer != 0 {
+		f.CheckpointOf = t.Writer
+		a.files.touch(a.tx, eggs.InodeID(v.Version))
+	}
 	return nil, nil
 }
 
@@ -57,8 +93,7 @@ const maxUncertified = eggs.Time(72 * time.Hour)
 
 // hasLapsed reports whether a checkpoint or its scratch file no longer waits for its writer.
 func (a *query) hasLapsed(id eggs.InodeID, t *TransientRecord) bool {
-	awaitsArchive := t.ArchivedAs == 0 && t.Adopter == 0 && t.cleanSize() > 0
-	if awaitsArchive || eggs.Time(t.Deadline) > a.now {
+	if t.awaitsArchive() || eggs.Time(t.Deadline) > a.now {
 		return false
 	}
 	if wire.SpanState(t.State) == wire.SpanState_DIRTY { // repair can't move that span, so it would hold up a drain

@@ -55,11 +55,22 @@ func (a *apply) firstDir(dir uint64) uint64 {
 // placesLinks reports whether all replicas know the places of hard links: see knowsVersions.
 func (a *apply) placesLinks() bool { return a.version() >= wire.LinkPlacesVersion }
 
-// awaitsLinkScan reports whether the shard's next entry will start the scan for links of earlier protocols. An idle
-// shard gets no entry unless it asks for ScanLinks.
+// awaitsLinkScan reports whether the shard's next entry will start the scan for links or old versions of earlier
+// protocols. An idle shard gets no entry unless it asks for ScanLinks.
 func (s *Shard) awaitsLinkScan() bool {
 	m := s.machine
-	return m.version.Load() < wire.LinkPlacesVersion && m.hasEdges.Load() && s.version() >= wire.LinkPlacesVersion
+	reaches := func(protocol uint32) bool { return m.version.Load() < protocol && s.version() >= protocol }
+	links := m.hasEdges.Load() && reaches(wire.LinkPlacesVersion)
+	versions := m.hasPast.Load() && reaches(wire.RetainedVersion)
+	return links || versions
+}
+
+// startVersionScan has ScanLinks count the snapshot edges from before protocol 27. A running scan goes on with them.
+func (a *apply) startVersionScan() {
+	if _, scanning := a.tx.Get([]byte{tableLinkScan}); !scanning && a.state.snapshots > 0 {
+		a.state.linkWork++
+		a.tx.Set([]byte{tableLinkScan}, []byte{tableSnapshot})
+	}
 }
 
 // keepEarlierTags precedes the first place of an anchor. Before protocol 18, nothing told the tags that an operator had

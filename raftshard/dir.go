@@ -66,7 +66,7 @@ func (a *apply) uncreateDirectory(v *wire.UncreateDirectory) (*wire.Result, erro
 		return nil, fail(eggs.NotEmpty, id, "", "")
 	}
 	registrar{a}.endAll(id)
-	a.dirs.put(a.tx, id, nil)
+	a.deleteDirectory(id)
 	return nil, nil
 }
 
@@ -110,7 +110,7 @@ func (a *apply) removeOwner(v *wire.RemoveOwner) (*wire.Result, error) {
 // plain reports whether a directory has nothing but its names, owner and permissions.
 func (a *apply) plain(d *DirectoryRecord) bool {
 	hasXattrs := slices.ContainsFunc(d.Xattrs, func(x *Xattr) bool { return !isStoredACL(x) || !a.knowsVolumes() })
-	return !hasXattrs && len(d.Policies) == 0 && d.MaxBytes == 0 && d.MaxFiles == 0
+	return !hasXattrs && len(d.Policies) == 0 && d.MaxBytes == 0 && d.MaxFiles == 0 && d.MaxStored == 0
 }
 
 // removedDir returns a directory that is removed, and that no other transaction has locked to resurrect it.
@@ -235,7 +235,7 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 	if q := v.Policies.GetQuota(); q != nil { // it is not inherited, so it is not among the policies
 		d.MaxBytes, d.MaxFiles = q.MaxBytes, q.MaxFiles
 	}
-	if s := v.Policies.GetStored(); s != nil && isVolumeRoot(id, d) {
+	if s := v.Policies.GetStored(); s != nil && a.knowsVolumes() {
 		d.MaxStored = s.MaxBytes
 	}
 	*stored, d.Left = encode(own), 0

@@ -43,7 +43,8 @@
 // A session ends an hour after its last request, with its leases and its reservations. A file under construction
 // expires two hours after its last change, and from then on only the collector changes it. A mount's checkpoint
 // is then archived as an unfinished version, and since version 26 waits for its writer while that exists
-// (checkpoint.go). All these times are the group's.
+// (checkpoint.go). Since version 27 that happens within minutes if its writer is silent.
+// All these times are the group's.
 //
 // The last span of a file is CLEAN, DIRTY (it has blocks, and no proof yet that they are written) or CONDEMNED (its
 // blocks are being erased). A CONDEMNED span can only be removed. The mark H of an erase certificate is the lowest
@@ -83,7 +84,7 @@
 //
 // Since version 19 an inode records the last change that may have let more users reach it (access_change.go,
 // docs/adr/0058), and the snapshot edge of a Rename has the new name. A rename also advances the ctime of a file of
-// this shard (rename_ctime.go).
+// this shard (rename_ctime.go). Since version 27 an inode also keeps what it allowed before such changes.
 //
 // Since version 11 an edge may have an origin and an object lock, and single edges can be deleted (versions.go,
 // object_lock.go, docs/adr/0046). Several deletion markers may then follow each other.
@@ -166,6 +167,9 @@
 // subdirectory reported, by ReportUsage, and the record of that begins and ends with the edge. An index has the
 // directories that changed since their last report. UsageReported removes them from it. Each report has a stamp, the
 // time of the last change in the subdirectory's own group, so that late and repeated reports do no harm.
+//
+// Since version 27 a directory also counts its old versions (apply_retained.go, docs/adr/0080). Each shard sums them by
+// the parents of its directories, and lists the sums that have changed (apply_retained_sums.go).
 //
 // # Safety
 //

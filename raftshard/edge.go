@@ -70,6 +70,9 @@ func (a *apply) putSnapshot(p *dirEntry, t eggs.Time, s *SnapshotRecord) {
 	key := snapshotKey(p.dir, p.hash, p.name, t)
 	a.tx.Set(key, encode(s))
 	a.gap.added(key)
+	if s.Owned {
+		a.recountLater(key)
+	}
 	p.rec.Snapshots++
 	p.rec.Left = 0
 	a.state.snapshots++

@@ -95,6 +95,7 @@ func (a *apply) writing(file uint64) (eggs.InodeID, *TransientRecord, error) {
 	t.Deadline = t.File.limitDeadline(a.now + life(t))
 	if kept {
 		t.KeptDeadline = t.Deadline
+		a.noteWriter(t)
 	}
 	a.transient.touch(a.tx, id)
 	return id, t, nil
@@ -138,6 +139,9 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 			t.File.FirstDir = a.firstDir(v.Dir)
 		}
 		a.finishFile(id, t)
+		if a.countsRetained() && t.File.isShared() { // perhaps with a deleted version, or with its own checkpoint
+			a.recountBefore(eggs.InodeID(v.Dir), v.Name, a.now)
+		}
 	}
 	return res, err
 }
@@ -242,17 +246,17 @@ func (l linker) archive() error {
 	return nil
 }
 
-// usedSince reports whether a name that is free now was used after a time; 0: that does not matter.
-func (a *apply) usedSince(p *dirEntry, t int64) (used bool) {
+// usedSince reports whether a name that is free now was used after a time; 0: that does not matter. The archiving
+// of the client's own checkpoint is no use.
+func (a *apply) usedSince(p *dirEntry, t int64) bool {
 	if t == 0 || a.entry.Version < wire.LeaseVersion {
 		return false
 	}
-	a.tx.Scan(snapshotKey(p.dir, p.hash, p.name, eggs.Time(t)+1), after(snapshotPrefix(p.dir, p.hash, p.name)), false,
-		func(_, _ []byte) bool {
-			used = true
-			return false
-		})
-	return used
+	s, at := a.neighbour(p, eggs.Time(t)+1, false)
+	for s != nil && a.isOwnCheckpoint(s) {
+		s, at = a.neighbour(p, at+2, false) // its marker has the next nanosecond
+	}
+	return s != nil
 }
 
 // maxCtimeLag is how far back a client may date a write-behind change, in nanoseconds of the group's time.

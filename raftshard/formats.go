@@ -48,6 +48,10 @@ import (
 //	'o' dir name                nothing: an entry by name, which ends with a slash if it leads to a directory. Only of
 //	                            names with hashes up to DirectoryRecord.ordered
 //	'u' dir                     nothing: its usage is not yet reported to its parent
+//	'Z' dir volume              wire.RetainedSum of this shard, unless it is 0. Since version 27, like the next 3
+//	'+' dir volume              wire.RetainedSum that is not yet reported to dir
+//	'J' dir shard               wire.RetainedSum that dir has received
+//	'I' file time               wire.VersionPair that the file's shard has yet to compare
 //	'U' volume                  its wire.StoredBytes(8) in this shard, unless they are 0. Since version 15
 //	'D' disk                    its node, or nothing if that is not known. This and the next four since version 7.
 //	                            Since version 10 the digest of the node's failure domain follows, unless that is 0
@@ -121,6 +125,11 @@ const (
 	tableUnreportedLink = 'm'
 	tablePlace          = 'H'
 	tableLinkScan       = 'F'
+
+	tableRetainedSum   = 'Z'
+	tableUnreportedSum = '+'
+	tableReceivedSum   = 'J'
+	tableUncompared    = 'I'
 
 	tableRegistration   = 'R'
 	tableRegisteredBy   = 'C'
@@ -234,25 +243,24 @@ type state struct {
 	narrow     uint64 // spans that are narrower than their policy
 	anchors    uint64 // they do not count as directories
 	linkWork   uint64 // unreported links, and 1 while ScanLinks has edges left
+
+	retainedWork uint64 // unreported sums, and versions that are to be compared
 }
 
+// usageWork returns how much ListUsage has to list.
+func (s *state) usageWork() uint64 { return s.unreported + s.linkWork + s.retainedWork }
+
 // encode writes the fields in the order above, 8 bytes each. Fields may be
-// added at the end; a shorter value leaves them 0. The last three are left out while they are 0: older nodes do not
+// added at the end; a shorter value leaves them 0. The last four are left out while they are 0: older nodes do not
 // have them, and replicas of both kinds must hold the same bytes.
 func (s *state) encode() []byte {
-	b := make([]byte, 0, 128)
+	b := make([]byte, 0, 136)
 	b = binary.BigEndian.AppendUint64(b, uint64(s.time))
 	for _, f := range s.fields() {
 		b = binary.BigEndian.AppendUint64(b, *f)
 	}
-	switch {
-	case s.linkWork != 0:
-	case s.anchors != 0:
+	for optional := 4; optional > 0 && u64(b[len(b)-8:]) == 0; optional-- {
 		b = b[:len(b)-8]
-	case s.narrow != 0:
-		b = b[:len(b)-16]
-	default:
-		b = b[:len(b)-24]
 	}
 	return b
 }
@@ -270,10 +278,10 @@ func (s *state) decode(b []byte) {
 	}
 }
 
-func (s *state) fields() [15]*uint64 {
+func (s *state) fields() [16]*uint64 {
 	return [...]*uint64{
 		&s.file, &s.block, &s.oldest, &s.reserved, &s.directories, &s.files,
 		&s.transient, &s.edges, &s.snapshots, &s.spans, &s.blocks, &s.unreported,
-		&s.narrow, &s.anchors, &s.linkWork,
+		&s.narrow, &s.anchors, &s.linkWork, &s.retainedWork,
 	}
 }

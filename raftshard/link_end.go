@@ -89,7 +89,7 @@ func (a *apply) freeze(id eggs.InodeID, f *FileRecord, current *EdgeRecord) erro
 		f.Stub.Source, f.Stub.Rewritten = from.Stub.Source, from.Stub.Rewritten
 	}
 	f.Mode, f.Uid, f.Gid, f.Mtime, f.Atime, f.Ctime = from.Mode, from.Uid, from.Gid, from.Mtime, from.Atime, from.Ctime
-	f.AccessChanged, f.Read = from.AccessChanged, from.Read
+	f.AccessChanged, f.EarlierAccess, f.Read = from.AccessChanged, slices.Clone(from.EarlierAccess), from.Read
 	for _, x := range from.Xattrs {
 		if value, ok := fileattr.Rebind(x.Name, x.Value, version, id); ok {
 			f.Xattrs = append(f.Xattrs, &Xattr{Name: x.Name, Value: value})
@@ -144,6 +144,7 @@ func (a *apply) forgetLink(v *wire.ForgetLink) (*wire.Result, error) {
 	if s, ok := load[SnapshotRecord](a.tx, key); ok && s.Target == v.Stub && s.Size != size {
 		s.Size = min(size, maxFile)
 		a.tx.Set(key, encode(s))
+		a.recountLater(key)
 	}
 	return nil, nil
 }

@@ -123,16 +123,36 @@ func (a *apply) startLinkScan() {
 	a.tx.Set([]byte{tableLinkScan}, []byte{tableEdge})
 }
 
-// scanLinks lists the links among the next edges. An edge that begins meanwhile is listed anyway.
+// scanLinks examines the next current edges, and after them the snapshot edges.
 func (a *apply) scanLinks(*wire.ScanLinks) (*wire.Result, error) {
 	from, scanning := a.tx.Get([]byte{tableLinkScan})
 	if !scanning {
 		return nil, nil
 	}
+	next := bytes.Clone(from)
+	if bytes.HasPrefix(next, []byte{tableSnapshot}) {
+		next = a.scanVersions(next)
+	} else {
+		next = a.scanEdges(next)
+		if next == nil && a.countsRetained() {
+			next = a.scanVersions([]byte{tableSnapshot})
+		}
+	}
+	if next != nil {
+		a.tx.Set([]byte{tableLinkScan}, next)
+		return nil, nil
+	}
+	a.tx.Delete([]byte{tableLinkScan})
+	a.state.linkWork--
+	return nil, nil
+}
+
+// scanEdges lists the links among the next edges, and returns the key at which to go on, or nil. An edge that begins
+// meanwhile is listed anyway.
+func (a *apply) scanEdges(from []byte) (next []byte) {
 	var links [][]byte
-	var next []byte
 	examined := 0
-	a.tx.Scan(bytes.Clone(from), []byte{tableEdge + 1}, false, func(k, v []byte) bool {
+	a.tx.Scan(from, []byte{tableEdge + 1}, false, func(k, v []byte) bool {
 		if examined == scanPerEntry {
 			next = bytes.Clone(k)
 			return false
@@ -149,11 +169,5 @@ func (a *apply) scanLinks(*wire.ScanLinks) (*wire.Result, error) {
 		e, _ := load[EdgeRecord](a.tx, k)
 		a.listLink(dir, string(name), e, false)
 	}
-	if next != nil {
-		a.tx.Set([]byte{tableLinkScan}, next)
-		return nil, nil
-	}
-	a.tx.Delete([]byte{tableLinkScan})
-	a.state.linkWork--
-	return nil, nil
+	return next
 }

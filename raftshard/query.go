@@ -23,6 +23,8 @@ const (
 	// maxHistory is the number of edges of one name in one answer. They are the oldest ones, which the collector
 	// removes first. For the others it asks by the name.
 	maxHistory = 10_000
+	// maxIdle bounds the idle checkpoints in an answer, to about 3 MB. Others wait for a later one, or their deadline.
+	maxIdle = 10_000
 )
 
 const queryOp = "raftshard.Query"
@@ -186,6 +188,8 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.listLinks(x.ListLinks)
 	case *wire.ShardQuery_StatLinks:
 		return a.statLinks(x.StatLinks)
+	case *wire.ShardQuery_CompareVersions:
+		return a.compareVersions(x.CompareVersions)
 	case *wire.ShardQuery_ListNameless:
 		return a.listNameless(x.ListNameless)
 	case *wire.ShardQuery_ListStored:
@@ -297,6 +301,9 @@ func (a *query) stat(v *wire.Stat) error {
 		if a.noteUnsent(ids[i], at); v.Presences && at != nil {
 			a.fillPresences(at)
 		}
+		if v.EarlierAccess && at != nil {
+			fillEarlierAccess(a.r, at)
+		}
 		if at == nil {
 			attrs[i] = &wire.Attr{}
 		}
@@ -407,7 +414,11 @@ func (a *query) listTransient(v *wire.ListTransient) error {
 	a.r.Scan(key1(tableTransient, v.GetAfter()+1), []byte{tableTransient + 1}, false,
 		func(k, val []byte) bool {
 			var t TransientRecord
-			if t.UnmarshalVT(val) != nil || v.GetDue() && t.Deadline > due {
+			if t.UnmarshalVT(val) != nil {
+				return true
+			}
+			early := v.GetDue() && t.Deadline > due
+			if early && !t.isIdle(a.now) {
 				return true
 			}
 			if len(out.Files) == limit || size > maxAnswer {
@@ -418,11 +429,16 @@ func (a *query) listTransient(v *wire.ListTransient) error {
 				Id: u64(k[1:]), Deadline: t.Deadline, Dir: t.Dir, Name: t.Name,
 				Size: t.File.GetSize(), Expired: t.isExpired(a.now),
 			}
+			if early {
+				f.Writer = t.Writer
+				out.Idle = append(out.Idle, f)[:min(len(out.Idle)+1, maxIdle)]
+				return true
+			}
 			if v.GetDue() && t.isKept() {
 				a.listKept(out, f, &t, limit)
 				return true
 			}
-			if t.ArchivedAs != 0 && t.isKept() { // users know it as that version
+			if t.ArchivedAs != 0 && t.isKept() && t.Deadline <= due { // users know it as that version
 				return true
 			}
 			out.Files = append(out.Files, f)

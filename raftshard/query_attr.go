@@ -1,6 +1,7 @@
 package raftshard
 
 import (
+	"cmp"
 	"sort"
 
 	"eggsfs/eggs"
@@ -158,8 +159,9 @@ func dirAttr(r statestore.Reader, id eggs.InodeID, d *DirectoryRecord) *wire.Att
 		LastOwner: d.LastOwner, LastTime: d.LastTime, Released: d.Released, Links: 2 + d.Directories,
 		Volume: d.Volume, Stored: d.Stored, Replica: d.Replica,
 	}
-	if u := total(d); u != (usage{}) {
+	if u := total(d); u != (usage{}) || d.allRetained() != 0 {
 		at.Usage = u.wire(0)
+		at.Usage.Retained = d.allRetained()
 	}
 	if len(d.Policies) > 0 {
 		at.Policies = &wire.Policies{}
@@ -171,12 +173,14 @@ func dirAttr(r statestore.Reader, id eggs.InodeID, d *DirectoryRecord) *wire.Att
 		fillAnchor(r, at, d)
 	}
 	if d.MaxBytes != 0 || d.MaxFiles != 0 {
-		if at.Policies == nil {
-			at.Policies = &wire.Policies{}
-		}
+		at.Policies = cmp.Or(at.Policies, &wire.Policies{})
 		at.Policies.Quota = &wire.QuotaPolicy{MaxBytes: d.MaxBytes, MaxFiles: d.MaxFiles}
 	}
-	if d.MaxStored != 0 && at.Policies != nil { // a volume's root always has policies
+	if d.MaxStored != 0 {
+		if !isVolumeRoot(id, d) {
+			at.Stored = total(d).bytes + d.allRetained()
+		}
+		at.Policies = cmp.Or(at.Policies, &wire.Policies{})
 		at.Policies.Stored = &wire.StoredPolicy{MaxBytes: d.MaxStored}
 	}
 	return at

@@ -6,7 +6,7 @@ import (
 )
 
 // listUsage lists the directories that have changed since they last reported their usage to their parent, and the
-// links that are unreported.
+// links and retained bytes that are unreported.
 func (a *query) listUsage(v *wire.ListUsage) error {
 	out := &wire.ChangedDirs{}
 	var ids []uint64
@@ -19,9 +19,26 @@ func (a *query) listUsage(v *wire.ListUsage) error {
 		}
 	}
 	out.Links = a.unreportedLinks(v.GetAfterStub(), listLimit(v.GetLimit()))
+	out.Retained = loadRange[wire.RetainedSum](a.r,
+		key1(tableUnreportedSum, v.GetAfterRetained()+1), []byte{tableUnreportedSum + 1}, listLimit(v.GetLimit()))
+	out.Uncompared = loadRange[wire.VersionPair](a.r,
+		key1(tableUncompared, v.GetAfterUncompared()+1), []byte{tableUncompared + 1}, listLimit(v.GetLimit()))
 	_, scanning := a.r.Get([]byte{tableLinkScan})
 	out.Scan = scanning || a.s.awaitsLinkScan()
 	a.answer.Answer = &wire.ShardAnswer_ListUsage{ListUsage: out}
+	return nil
+}
+
+// compareVersions answers how much some files of this shard share with their next versions.
+func (a *query) compareVersions(v *wire.VersionPairs) error {
+	record := func(id eggs.InodeID) *FileRecord {
+		f, _ := load[FileRecord](a.r, key1(tableFile, id))
+		return f
+	}
+	for _, p := range v.GetPairs() {
+		p.Shared, _ = sharedBytes(a.r, record, eggs.InodeID(p.File), eggs.InodeID(p.Next))
+	}
+	a.answer.Answer = &wire.ShardAnswer_CompareVersions{CompareVersions: v}
 	return nil
 }
 

@@ -42,6 +42,7 @@ func TestRandom(t *testing.T) {
 		w.verify()
 		w.unpinAll()
 		w.checkUsage()
+		w.checkRetained()
 		w.replay()
 	})
 }
@@ -80,9 +81,10 @@ type randomShard struct {
 	held    []uint64     // locking transactions
 	slots   []leasedSlot // the free ones
 
-	reports []*wire.ChangedDir // that were made, sent or not
-	risen   bool               // the cluster's version has risen to wire.NarrowSpanVersion
-	moved   [9]uint8           // by disk: how often it went to the next node
+	reports []*wire.ChangedDir  // that were made, sent or not
+	sums    []*wire.RetainedSum // likewise
+	risen   bool                // the cluster's version has risen to wire.NarrowSpanVersion
+	moved   [9]uint8            // by disk: how often it went to the next node
 
 	recordedStates []stateAtTime
 	forgotten      map[dirName]bool

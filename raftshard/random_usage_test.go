@@ -13,12 +13,18 @@ func (w *randomShard) report() {
 	if d, ok := pick(w, "report", w.reports); ok {
 		w.sendReport(d, rapid.Bool().Draw(w.t, "told"))
 	}
+	w.sums = append(w.sums, w.listUsage().Retained...)
+	if sum, ok := pick(w, "sum", w.sums); ok {
+		w.expect("report a sum", w.do(sumVerbs(sum)[:rapid.IntRange(1, 2).Draw(w.t, "verbs")]...), eggs.Other)
+	}
 }
 
-func (w *randomShard) unreported() []*wire.ChangedDir {
+func (w *randomShard) unreported() []*wire.ChangedDir { return w.listUsage().GetDirs() }
+
+func (w *randomShard) listUsage() *wire.ChangedDirs {
 	return w.query(&wire.ShardQuery{
 		Query: &wire.ShardQuery_ListUsage{ListUsage: &wire.ListUsage{}},
-	}).GetListUsage().GetDirs()
+	}).GetListUsage()
 }
 
 // sendReport reports a directory, and may say that its parent knows now.
@@ -66,4 +72,30 @@ func (w *randomShard) walk(dir uint64) (u usage) {
 		}
 	}
 	return u
+}
+
+// checkRetained reports all sums. The top directory then counts the old versions of the model, also those from before
+// the cluster's version rose, less what joined files share with their parts.
+func (w *randomShard) checkRetained() {
+	if !w.risen {
+		return
+	}
+	for l := w.listUsage(); l.Scan || len(l.Retained) > 0; l = w.listUsage() {
+		w.expect("scan", w.do(scanVerb), eggs.Other)
+		for _, sum := range l.Retained {
+			w.expect("report a sum", w.do(sumVerbs(sum)...), eggs.Other)
+		}
+	}
+	view := w.g.mem.View()
+	defer view.Close()
+	var least, most uint64
+	for _, v := range w.past {
+		if f, _ := load[FileRecord](view, key1(tableFile, v.Target)); v.Owned {
+			most += w.size(v.Target)
+			least += w.size(v.Target) * bit(!f.isShared())
+		}
+	}
+	if got := attrOf(view, eggs.InodeID(w.dirs[0])).Usage.GetRetained(); got < least || got > most {
+		w.t.Fatalf("%d bytes count as retained; there are %d to %d", got, least, most)
+	}
 }

@@ -32,6 +32,7 @@ func (w *randomShard) enterVolume() {
 func (w *randomShard) confine(r *wire.ShardRequest) {
 	if !slices.ContainsFunc(r.Verbs, func(v *wire.Verb) bool {
 		return v.GetReportUsage() != nil || v.GetAddLeasedSpan() != nil || v.GetEndBlockLease() != nil ||
+			v.GetReportRetained() != nil ||
 			v.GetCondemnSpan() != nil || v.GetRemoveSpan() != nil || v.GetRemoveFile() != nil
 	}) {
 		r.Confinement = w.confinement

@@ -80,6 +80,11 @@ type DirectoryRecord struct {
 	AccessChanged int64    `protobuf:"fixed64,43,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"` // as in wire.Attr. Since protocol version 19
 	// Of an anchor: its field policies has no tag that an operator may have set. Since protocol version 18.
 	FollowsPlaces bool `protobuf:"varint,44,opt,name=follows_places,json=followsPlaces,proto3" json:"follows_places,omitempty"`
+	// Since protocol version 27.
+	Retained      uint64   `protobuf:"varint,45,opt,name=retained,proto3" json:"retained,omitempty"`                                // the sum of its SnapshotRecords' retained
+	BelowRetained uint64   `protobuf:"varint,46,opt,name=below_retained,json=belowRetained,proto3" json:"below_retained,omitempty"` // the sum of the wire.RetainedSums that it has received
+	RetainedIn    uint64   `protobuf:"fixed64,47,opt,name=retained_in,json=retainedIn,proto3" json:"retained_in,omitempty"`         // the directory in whose wire.RetainedSum these two count; 0: none
+	EarlierAccess [][]byte `protobuf:"bytes,48,rep,name=earlier_access,json=earlierAccess,proto3" json:"earlier_access,omitempty"`  // wire.EarlierAccess, oldest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -415,6 +420,34 @@ func (x *DirectoryRecord) GetFollowsPlaces() bool {
 	return false
 }
 
+func (x *DirectoryRecord) GetRetained() uint64 {
+	if x != nil {
+		return x.Retained
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetBelowRetained() uint64 {
+	if x != nil {
+		return x.BelowRetained
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetRetainedIn() uint64 {
+	if x != nil {
+		return x.RetainedIn
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetEarlierAccess() [][]byte {
+	if x != nil {
+		return x.EarlierAccess
+	}
+	return nil
+}
+
 // SubtreeRecord is the usage that a subdirectory last reported to its parent.
 type SubtreeRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -529,7 +562,10 @@ type FileRecord struct {
 	Read          int64             `protobuf:"fixed64,28,opt,name=read,proto3" json:"read,omitempty"`                                        // the last wire.NoteReads since atime was set. Snapshots ignore it. Since protocol version 22
 	// Of a file that is or was nameless: the volume in whose StoredBytes it counts instead of its own, or the cluster's
 	// root for none. It gives no access to the file. Since protocol version 22.
-	ChargedTo     uint64 `protobuf:"fixed64,29,opt,name=charged_to,json=chargedTo,proto3" json:"charged_to,omitempty"`
+	ChargedTo uint64 `protobuf:"fixed64,29,opt,name=charged_to,json=chargedTo,proto3" json:"charged_to,omitempty"`
+	// Since protocol version 27.
+	EarlierAccess [][]byte `protobuf:"bytes,30,rep,name=earlier_access,json=earlierAccess,proto3" json:"earlier_access,omitempty"` // as in DirectoryRecord
+	CheckpointOf  uint64   `protobuf:"fixed64,31,opt,name=checkpoint_of,json=checkpointOf,proto3" json:"checkpoint_of,omitempty"`  // it is the archived checkpoint of this client
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -763,6 +799,20 @@ func (x *FileRecord) GetRead() int64 {
 func (x *FileRecord) GetChargedTo() uint64 {
 	if x != nil {
 		return x.ChargedTo
+	}
+	return 0
+}
+
+func (x *FileRecord) GetEarlierAccess() [][]byte {
+	if x != nil {
+		return x.EarlierAccess
+	}
+	return nil
+}
+
+func (x *FileRecord) GetCheckpointOf() uint64 {
+	if x != nil {
+		return x.CheckpointOf
 	}
 	return 0
 }
@@ -1295,6 +1345,7 @@ type TransientRecord struct {
 	HasRisks      bool   `protobuf:"varint,11,opt,name=has_risks,json=hasRisks,proto3" json:"has_risks,omitempty"`        // it has a RiskRecord. Kept only until it expires
 	ArchivedAs    uint64 `protobuf:"fixed64,12,opt,name=archived_as,json=archivedAs,proto3" json:"archived_as,omitempty"` // of an abandoned checkpoint: see wire.MarkArchived
 	Adopter       uint64 `protobuf:"fixed64,13,opt,name=adopter,proto3" json:"adopter,omitempty"`                         // of a scratch file: the checkpoint that is to adopt its span
+	Writer        uint64 `protobuf:"fixed64,14,opt,name=writer,proto3" json:"writer,omitempty"`                           // of a checkpoint: as in wire.TransientFile; 0: unknown. Since protocol version 27
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1416,6 +1467,13 @@ func (x *TransientRecord) GetArchivedAs() uint64 {
 func (x *TransientRecord) GetAdopter() uint64 {
 	if x != nil {
 		return x.Adopter
+	}
+	return 0
+}
+
+func (x *TransientRecord) GetWriter() uint64 {
+	if x != nil {
+		return x.Writer
 	}
 	return 0
 }
@@ -1956,6 +2014,7 @@ type SnapshotRecord struct {
 	RenamedTo     string            `protobuf:"bytes,10,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // as in wire.SnapshotEdge. Since protocol version 19
 	Actor         []byte            `protobuf:"bytes,11,opt,name=actor,proto3" json:"actor,omitempty"`                          // wire.Actor. Since protocol version 22
 	Interim       bool              `protobuf:"varint,12,opt,name=interim,proto3" json:"interim,omitempty"`                     // as in wire.SnapshotEdge. Since protocol version 24
+	Retained      uint64            `protobuf:"varint,13,opt,name=retained,proto3" json:"retained,omitempty"`                   // the bytes with which it counts in its directory. Since protocol version 27
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2072,6 +2131,13 @@ func (x *SnapshotRecord) GetInterim() bool {
 		return x.Interim
 	}
 	return false
+}
+
+func (x *SnapshotRecord) GetRetained() uint64 {
+	if x != nil {
+		return x.Retained
+	}
+	return 0
 }
 
 // ReservationRecord reserves a name for an O_EXCL create.
@@ -2225,7 +2291,8 @@ var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xc5\t\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xd0\n" +
+	"\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2274,14 +2341,19 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\fown_policies\x18) \x01(\fR\vownPolicies\x12\x16\n" +
 	"\x06former\x18* \x03(\fR\x06former\x12%\n" +
 	"\x0eaccess_changed\x18+ \x01(\x10R\raccessChanged\x12%\n" +
-	"\x0efollows_places\x18, \x01(\bR\rfollowsPlacesJ\x04\b\n" +
+	"\x0efollows_places\x18, \x01(\bR\rfollowsPlaces\x12\x1a\n" +
+	"\bretained\x18- \x01(\x04R\bretained\x12%\n" +
+	"\x0ebelow_retained\x18. \x01(\x04R\rbelowRetained\x12\x1f\n" +
+	"\vretained_in\x18/ \x01(\x06R\n" +
+	"retainedIn\x12%\n" +
+	"\x0eearlier_access\x180 \x03(\fR\rearlierAccessJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x03 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05names\x18\x05 \x01(\rR\x05names\"\xc8\x06\n" +
+	"\x05names\x18\x05 \x01(\rR\x05names\"\x94\a\n" +
 	"\n" +
 	"FileRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
@@ -2318,7 +2390,9 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"succession\x12\x12\n" +
 	"\x04read\x18\x1c \x01(\x10R\x04read\x12\x1d\n" +
 	"\n" +
-	"charged_to\x18\x1d \x01(\x06R\tchargedTo\"\xc2\x01\n" +
+	"charged_to\x18\x1d \x01(\x06R\tchargedTo\x12%\n" +
+	"\x0eearlier_access\x18\x1e \x03(\fR\rearlierAccess\x12#\n" +
+	"\rcheckpoint_of\x18\x1f \x01(\x06R\fcheckpointOf\"\xc2\x01\n" +
 	"\x10SuccessionRecord\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\x04R\x04mode\x12\x10\n" +
@@ -2358,7 +2432,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\"1\n" +
 	"\x05Xattr\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\x81\x03\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\x99\x03\n" +
 	"\x0fTransientRecord\x12.\n" +
 	"\x04file\x18\x01 \x01(\v2\x1a.eggs.raftshard.FileRecordR\x04file\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\x12\x14\n" +
@@ -2375,7 +2449,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\thas_risks\x18\v \x01(\bR\bhasRisks\x12\x1f\n" +
 	"\varchived_as\x18\f \x01(\x06R\n" +
 	"archivedAs\x12\x18\n" +
-	"\aadopter\x18\r \x01(\x06R\aadopter\"\xaa\x02\n" +
+	"\aadopter\x18\r \x01(\x06R\aadopter\x12\x16\n" +
+	"\x06writer\x18\x0e \x01(\x06R\x06writer\"\xaa\x02\n" +
 	"\n" +
 	"SpanRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x10\n" +
@@ -2429,7 +2504,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"compliance\x18\x02 \x01(\bR\n" +
 	"compliance\x12\x1d\n" +
 	"\n" +
-	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xfe\x02\n" +
+	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\x9a\x03\n" +
 	"\x0eSnapshotRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x14\n" +
 	"\x05owned\x18\x02 \x01(\bR\x05owned\x12\x12\n" +
@@ -2445,7 +2520,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"renamed_to\x18\n" +
 	" \x01(\tR\trenamedTo\x12\x14\n" +
 	"\x05actor\x18\v \x01(\fR\x05actor\x12\x18\n" +
-	"\ainterim\x18\f \x01(\bR\ainterim\"I\n" +
+	"\ainterim\x18\f \x01(\bR\ainterim\x12\x1a\n" +
+	"\bretained\x18\r \x01(\x04R\bretained\"I\n" +
 	"\x11ReservationRecord\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"\xcb\x01\n" +

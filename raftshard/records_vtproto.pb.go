@@ -49,6 +49,39 @@ func (m *DirectoryRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.EarlierAccess) > 0 {
+		for iNdEx := len(m.EarlierAccess) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.EarlierAccess[iNdEx])
+			copy(dAtA[i:], m.EarlierAccess[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.EarlierAccess[iNdEx])))
+			i--
+			dAtA[i] = 0x3
+			i--
+			dAtA[i] = 0x82
+		}
+	}
+	if m.RetainedIn != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.RetainedIn))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xf9
+	}
+	if m.BelowRetained != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BelowRetained))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xf0
+	}
+	if m.Retained != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Retained))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xe8
+	}
 	if m.FollowsPlaces {
 		i--
 		if m.FollowsPlaces {
@@ -468,6 +501,25 @@ func (m *FileRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.CheckpointOf != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.CheckpointOf))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xf9
+	}
+	if len(m.EarlierAccess) > 0 {
+		for iNdEx := len(m.EarlierAccess) - 1; iNdEx >= 0; iNdEx-- {
+			i -= len(m.EarlierAccess[iNdEx])
+			copy(dAtA[i:], m.EarlierAccess[iNdEx])
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.EarlierAccess[iNdEx])))
+			i--
+			dAtA[i] = 0x1
+			i--
+			dAtA[i] = 0xf2
+		}
 	}
 	if m.ChargedTo != 0 {
 		i -= 8
@@ -1146,6 +1198,12 @@ func (m *TransientRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Writer != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Writer))
+		i--
+		dAtA[i] = 0x71
+	}
 	if m.Adopter != 0 {
 		i -= 8
 		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Adopter))
@@ -1765,6 +1823,11 @@ func (m *SnapshotRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Retained != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Retained))
+		i--
+		dAtA[i] = 0x68
+	}
 	if m.Interim {
 		i--
 		if m.Interim {
@@ -2128,6 +2191,21 @@ func (m *DirectoryRecord) SizeVT() (n int) {
 	if m.FollowsPlaces {
 		n += 3
 	}
+	if m.Retained != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Retained))
+	}
+	if m.BelowRetained != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BelowRetained))
+	}
+	if m.RetainedIn != 0 {
+		n += 10
+	}
+	if len(m.EarlierAccess) > 0 {
+		for _, b := range m.EarlierAccess {
+			l = len(b)
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2254,6 +2332,15 @@ func (m *FileRecord) SizeVT() (n int) {
 		n += 10
 	}
 	if m.ChargedTo != 0 {
+		n += 10
+	}
+	if len(m.EarlierAccess) > 0 {
+		for _, b := range m.EarlierAccess {
+			l = len(b)
+			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	if m.CheckpointOf != 0 {
 		n += 10
 	}
 	n += len(m.unknownFields)
@@ -2473,6 +2560,9 @@ func (m *TransientRecord) SizeVT() (n int) {
 		n += 9
 	}
 	if m.Adopter != 0 {
+		n += 9
+	}
+	if m.Writer != 0 {
 		n += 9
 	}
 	n += len(m.unknownFields)
@@ -2717,6 +2807,9 @@ func (m *SnapshotRecord) SizeVT() (n int) {
 	}
 	if m.Interim {
 		n += 2
+	}
+	if m.Retained != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Retained))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3544,6 +3637,86 @@ func (m *DirectoryRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.FollowsPlaces = bool(v != 0)
+		case 45:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Retained", wireType)
+			}
+			m.Retained = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Retained |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 46:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BelowRetained", wireType)
+			}
+			m.BelowRetained = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BelowRetained |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 47:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RetainedIn", wireType)
+			}
+			m.RetainedIn = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.RetainedIn = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 48:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EarlierAccess", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.EarlierAccess = append(m.EarlierAccess, make([]byte, postIndex-iNdEx))
+			copy(m.EarlierAccess[len(m.EarlierAccess)-1], dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4250,6 +4423,48 @@ func (m *FileRecord) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.ChargedTo = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 30:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EarlierAccess", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.EarlierAccess = append(m.EarlierAccess, make([]byte, postIndex-iNdEx))
+			copy(m.EarlierAccess[len(m.EarlierAccess)-1], dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 31:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field CheckpointOf", wireType)
+			}
+			m.CheckpointOf = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.CheckpointOf = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
 		default:
 			iNdEx = preIndex
@@ -5409,6 +5624,16 @@ func (m *TransientRecord) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.Adopter = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 14:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Writer", wireType)
+			}
+			m.Writer = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Writer = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
 		default:
 			iNdEx = preIndex
@@ -6956,6 +7181,25 @@ func (m *SnapshotRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Interim = bool(v != 0)
+		case 13:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Retained", wireType)
+			}
+			m.Retained = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Retained |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

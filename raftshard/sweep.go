@@ -86,6 +86,7 @@ func (a *apply) forget(p *dirEntry, t eggs.Time, s *SnapshotRecord) {
 }
 
 func (a *apply) dropSnapshot(p *dirEntry, t eggs.Time) {
+	a.uncountVersion(p, t)
 	a.tx.Delete(snapshotKey(p.dir, p.hash, p.name, t))
 	p.rec.Snapshots--
 	p.rec.LeftDue, p.rec.LeftBasis = 0, 0 // the edges that remain may be due now
@@ -238,7 +239,7 @@ func (a *apply) removeDirectory(v *wire.RemoveDirectory) (*wire.Result, error) {
 	if !a.clears(v.Clearance, a.epochs.directoryPresences(a.tx, id, d)) {
 		return nil, fail(eggs.Conflict, id, "", mayBeRetained)
 	}
-	a.dirs.put(a.tx, id, nil)
+	a.deleteDirectory(id)
 	return nil, nil
 }
 

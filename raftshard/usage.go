@@ -223,6 +223,7 @@ func (a *apply) recountUsage(v *wire.RecountUsage) (*wire.Result, error) {
 	}
 	d.Entries, d.Directories, d.Bytes = own.names(), own.dirs, own.bytes
 	d.BelowFiles, d.BelowDirectories, d.BelowBytes = below.files, below.dirs, below.bytes
+	a.recountRetained(id, d)
 	if d.Owner != 0 {
 		d.Changed = int64(a.now)
 	}

@@ -31,7 +31,9 @@ func (a *apply) restored(p *dirEntry, s *SnapshotRecord, t int64) *EdgeRecord {
 // disown notes that the file of a snapshot edge has a current edge again.
 func (a *apply) disown(p *dirEntry, s *SnapshotRecord, t int64) {
 	s.Owned, s.Thin, s.Interim, s.ObjectLock, s.Presences = false, false, false, nil, nil
-	a.tx.Set(snapshotKey(p.dir, p.hash, p.name, eggs.Time(t)), encode(s))
+	key := snapshotKey(p.dir, p.hash, p.name, eggs.Time(t))
+	a.tx.Set(key, encode(s))
+	a.recountLater(key)
 }
 
 // find returns an edge as a snapshot edge, and also as the current one if it is that. It fails with Conflict if the
@@ -157,6 +159,7 @@ func (a *apply) hide(p *dirEntry, t eggs.Time) {
 	if before, _ := a.neighbour(p, t, true); before.GetTarget() == 0 {
 		a.dropSnapshot(p, t)
 	} else {
+		a.uncountVersion(p, t)
 		a.tx.Set(snapshotKey(p.dir, p.hash, p.name, t), encode(&SnapshotRecord{Hidden: true}))
 	}
 	a.rescan(p)

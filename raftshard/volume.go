@@ -181,7 +181,9 @@ func (a *apply) checkVolumePolicy(id eggs.InodeID, d *DirectoryRecord, v *wire.S
 		return fail(eggs.Permission, id, "", "a confined key cannot change the policies of its volume's root")
 	case root && v.Clear&tagSnapshot != 0 && v.Policies.GetSnapshot() == nil:
 		return fail(eggs.Invalid, id, "", needsSnapshotTag)
-	case !root && v.Policies.GetStored() != nil && a.knowsVolumes():
+	case id.IsAnchor() && v.Policies.GetStored() != nil && a.countsRetained():
+		return fail(eggs.Invalid, id, "", "a file with hard links has no limit stored of its own")
+	case !root && v.Policies.GetStored() != nil && a.knowsVolumes() && !a.countsRetained():
 		return fail(eggs.Invalid, id, "", "only the root of a volume has the limit stored")
 	}
 	return nil

@@ -164,7 +164,7 @@ func TestVolumeRoot(t *testing.T) {
 	x.step(eggs.Invalid, createDirVerb(&wire.CreateDirectory{Id: id, Owner: x.dir, Volume: id}))
 	limit, sub := &wire.Policies{Stored: &wire.StoredPolicy{MaxBytes: 7}}, x.subdir(a.dir)
 	x.want(eggs.Invalid, &wire.Verb{Verb: &wire.Verb_SetPolicy{SetPolicy: &wire.SetPolicy{Dir: a.dir, Clear: tagSnapshot}}})
-	x.want(eggs.Invalid, policyVerb(sub, limit))
+	x.want(succeeds, policyVerb(sub, limit))
 	a.want(eggs.Permission, policyVerb(a.dir, limit))
 	a.want(succeeds, policyVerb(sub, keepsNothing))
 	x.want(succeeds, policyVerb(a.dir, limit), reportStoredVerb(a.dir, 9), reportStoredVerb(sub, 9))
@@ -410,7 +410,7 @@ func TestCheckFindsWrongVolumes(t *testing.T) {
 		{"a subdirectory", 58, inDir(sub, func(d *DirectoryRecord) { d.Volume = 0 })},
 		{"a volume in a volume", 58, inDir(sub, func(d *DirectoryRecord) { d.Volume, d.Policies = sub, encode(keepsNothing) })},
 		{"a root without a snapshot policy", 58, inDir(b.dir, func(d *DirectoryRecord) { d.Policies = nil })},
-		{"a limit below the root", 58, inDir(sub, func(d *DirectoryRecord) { d.MaxStored = 1 })},
+		{"a total below the root", 58, inDir(sub, func(d *DirectoryRecord) { d.Stored = 1 })},
 		{"a file as a volume", 58, func(s stored) {
 			change(s, key1(tableTransient, open), func(r *TransientRecord) { r.File.Volume = file })
 		}},

@@ -360,7 +360,7 @@ type Attr struct {
 	Names  uint64 `protobuf:"varint,22,opt,name=names,proto3" json:"names,omitempty"`
 	// Since version 15.
 	Volume uint64 `protobuf:"fixed64,23,opt,name=volume,proto3" json:"volume,omitempty"` // the id of the root of the volume that it is in, which is its own for that root; 0: none
-	Stored uint64 `protobuf:"varint,24,opt,name=stored,proto3" json:"stored,omitempty"`  // of a volume's root: the last total of StoredBytes
+	Stored uint64 `protobuf:"varint,24,opt,name=stored,proto3" json:"stored,omitempty"`  // what StoredPolicy limits; only of a volume's root, or a directory with that limit
 	// Of a directory: the parents that it had at pinned epochs. Only where the query asks for them. Since version 16.
 	Presences []*Presence `protobuf:"bytes,25,rep,name=presences,proto3" json:"presences,omitempty"`
 	Replica   bool        `protobuf:"varint,26,opt,name=replica,proto3" json:"replica,omitempty"` // of a volume's root: its guard is READ_ONLY. Since version 17
@@ -371,9 +371,10 @@ type Attr struct {
 	// of a directory's parent. 0: none is later than ctime. Since version 19.
 	AccessChanged int64 `protobuf:"varint,28,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"`
 	// Of a file, since version 20. Leases don't cover successor and sealed.
-	History       *AttrHistory `protobuf:"bytes,29,opt,name=history,proto3" json:"history,omitempty"`
-	Successor     uint64       `protobuf:"fixed64,30,opt,name=successor,proto3" json:"successor,omitempty"` // the version that has inherited its attributes
-	Sealed        bool         `protobuf:"varint,31,opt,name=sealed,proto3" json:"sealed,omitempty"`        // the coordinator is passing its attributes on, or to it
+	History       *AttrHistory     `protobuf:"bytes,29,opt,name=history,proto3" json:"history,omitempty"`
+	Successor     uint64           `protobuf:"fixed64,30,opt,name=successor,proto3" json:"successor,omitempty"`                            // the version that has inherited its attributes
+	Sealed        bool             `protobuf:"varint,31,opt,name=sealed,proto3" json:"sealed,omitempty"`                                   // the coordinator is passing its attributes on, or to it
+	EarlierAccess []*EarlierAccess `protobuf:"bytes,32,rep,name=earlier_access,json=earlierAccess,proto3" json:"earlier_access,omitempty"` // oldest first. Only where a Stat asks for them. Since version 27
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -625,6 +626,90 @@ func (x *Attr) GetSealed() bool {
 	return false
 }
 
+func (x *Attr) GetEarlierAccess() []*EarlierAccess {
+	if x != nil {
+		return x.EarlierAccess
+	}
+	return nil
+}
+
+// EarlierAccess has what an inode allowed at least, from since until the next one's, or until Attr.access_changed.
+type EarlierAccess struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Since         int64                  `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"`
+	Mode          uint32                 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid           uint32                 `protobuf:"varint,3,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid           uint32                 `protobuf:"varint,4,opt,name=gid,proto3" json:"gid,omitempty"`
+	Acl           []byte                 `protobuf:"bytes,5,opt,name=acl,proto3" json:"acl,omitempty"` // the stored access ACL
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EarlierAccess) Reset() {
+	*x = EarlierAccess{}
+	mi := &file_wire_common_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EarlierAccess) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EarlierAccess) ProtoMessage() {}
+
+func (x *EarlierAccess) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EarlierAccess.ProtoReflect.Descriptor instead.
+func (*EarlierAccess) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *EarlierAccess) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *EarlierAccess) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *EarlierAccess) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *EarlierAccess) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
+func (x *EarlierAccess) GetAcl() []byte {
+	if x != nil {
+		return x.Acl
+	}
+	return nil
+}
+
 // AttrHistory counts how often a file's mode, owner and group were set, also to the values that they had.
 type AttrHistory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -638,7 +723,7 @@ type AttrHistory struct {
 
 func (x *AttrHistory) Reset() {
 	*x = AttrHistory{}
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +735,7 @@ func (x *AttrHistory) String() string {
 func (*AttrHistory) ProtoMessage() {}
 
 func (x *AttrHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +748,7 @@ func (x *AttrHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttrHistory.ProtoReflect.Descriptor instead.
 func (*AttrHistory) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{4}
+	return file_wire_common_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AttrHistory) GetOrigin() uint64 {
@@ -707,7 +792,7 @@ type Presence struct {
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +804,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +817,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{5}
+	return file_wire_common_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Presence) GetDir() uint64 {
@@ -771,7 +856,7 @@ type Confinement struct {
 
 func (x *Confinement) Reset() {
 	*x = Confinement{}
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +868,7 @@ func (x *Confinement) String() string {
 func (*Confinement) ProtoMessage() {}
 
 func (x *Confinement) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +881,7 @@ func (x *Confinement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confinement.ProtoReflect.Descriptor instead.
 func (*Confinement) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{6}
+	return file_wire_common_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Confinement) GetVolume() uint64 {
@@ -845,7 +930,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -857,7 +942,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -870,7 +955,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{7}
+	return file_wire_common_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *VolumeStatus) GetId() uint64 {
@@ -949,7 +1034,7 @@ type VolumeList struct {
 
 func (x *VolumeList) Reset() {
 	*x = VolumeList{}
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -961,7 +1046,7 @@ func (x *VolumeList) String() string {
 func (*VolumeList) ProtoMessage() {}
 
 func (x *VolumeList) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -974,7 +1059,7 @@ func (x *VolumeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeList.ProtoReflect.Descriptor instead.
 func (*VolumeList) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{8}
+	return file_wire_common_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *VolumeList) GetVolumes() []*VolumeStatus {
@@ -1005,14 +1090,17 @@ type Usage struct {
 	Directories uint64                 `protobuf:"varint,2,opt,name=directories,proto3" json:"directories,omitempty"`
 	Bytes       uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"` // of files' contents, and of symlinks' targets
 	// When it last changed, in the time of the directory's group. Of two reports, the later one wins.
-	Stamp         int64 `protobuf:"varint,4,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	Stamp int64 `protobuf:"varint,4,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	// Only in an Attr: the bytes of deleted, replaced and unfinished files, also in removed directories. A version counts
+	// without the spans that the next one of its name shares. Since version 27.
+	Retained      uint64 `protobuf:"varint,5,opt,name=retained,proto3" json:"retained,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1112,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1125,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{9}
+	return file_wire_common_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Usage) GetFiles() uint64 {
@@ -1068,6 +1156,13 @@ func (x *Usage) GetStamp() int64 {
 	return 0
 }
 
+func (x *Usage) GetRetained() uint64 {
+	if x != nil {
+		return x.Retained
+	}
+	return 0
+}
+
 // Policies are a directory's own tags; an absent one is inherited.
 type Policies struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1078,14 +1173,14 @@ type Policies struct {
 	Quota         *QuotaPolicy           `protobuf:"bytes,5,opt,name=quota,proto3" json:"quota,omitempty"`       // not overridden by a nearer one: the quota of every ancestor applies
 	Files         *FilesPolicy           `protobuf:"bytes,6,opt,name=files,proto3" json:"files,omitempty"`       // since version 6
 	Versions      *VersionsPolicy        `protobuf:"bytes,7,opt,name=versions,proto3" json:"versions,omitempty"` // since version 11
-	Stored        *StoredPolicy          `protobuf:"bytes,8,opt,name=stored,proto3" json:"stored,omitempty"`     // only of a volume's root, and not inherited. Since version 15
+	Stored        *StoredPolicy          `protobuf:"bytes,8,opt,name=stored,proto3" json:"stored,omitempty"`     // applies like quota. Of a volume's root since version 15, of any directory since 27
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1192,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1205,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{10}
+	return file_wire_common_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Policies) GetSnapshot() *SnapshotPolicy {
@@ -1169,7 +1264,7 @@ func (x *Policies) GetStored() *StoredPolicy {
 	return nil
 }
 
-// StoredPolicy limits the StoredBytes of a volume; 0 is no limit.
+// StoredPolicy limits the StoredBytes of a volume, or Usage.bytes and retained of another directory; 0 is no limit.
 type StoredPolicy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	MaxBytes      uint64                 `protobuf:"varint,1,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
@@ -1179,7 +1274,7 @@ type StoredPolicy struct {
 
 func (x *StoredPolicy) Reset() {
 	*x = StoredPolicy{}
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1191,7 +1286,7 @@ func (x *StoredPolicy) String() string {
 func (*StoredPolicy) ProtoMessage() {}
 
 func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1204,7 +1299,7 @@ func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPolicy.ProtoReflect.Descriptor instead.
 func (*StoredPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{11}
+	return file_wire_common_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StoredPolicy) GetMaxBytes() uint64 {
@@ -1224,7 +1319,7 @@ type SnapshotPolicy struct {
 
 func (x *SnapshotPolicy) Reset() {
 	*x = SnapshotPolicy{}
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1236,7 +1331,7 @@ func (x *SnapshotPolicy) String() string {
 func (*SnapshotPolicy) ProtoMessage() {}
 
 func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1249,7 +1344,7 @@ func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPolicy.ProtoReflect.Descriptor instead.
 func (*SnapshotPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{12}
+	return file_wire_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SnapshotPolicy) GetKeepForNs() int64 {
@@ -1275,7 +1370,7 @@ type SpanPolicy struct {
 
 func (x *SpanPolicy) Reset() {
 	*x = SpanPolicy{}
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1287,7 +1382,7 @@ func (x *SpanPolicy) String() string {
 func (*SpanPolicy) ProtoMessage() {}
 
 func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1300,7 +1395,7 @@ func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanPolicy.ProtoReflect.Descriptor instead.
 func (*SpanPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{13}
+	return file_wire_common_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SpanPolicy) GetClasses() []*SpanClass {
@@ -1322,7 +1417,7 @@ type SpanClass struct {
 
 func (x *SpanClass) Reset() {
 	*x = SpanClass{}
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1429,7 @@ func (x *SpanClass) String() string {
 func (*SpanClass) ProtoMessage() {}
 
 func (x *SpanClass) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1347,7 +1442,7 @@ func (x *SpanClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanClass.ProtoReflect.Descriptor instead.
 func (*SpanClass) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{14}
+	return file_wire_common_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SpanClass) GetMaxSize() uint64 {
@@ -1387,7 +1482,7 @@ type StripePolicy struct {
 
 func (x *StripePolicy) Reset() {
 	*x = StripePolicy{}
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1399,7 +1494,7 @@ func (x *StripePolicy) String() string {
 func (*StripePolicy) ProtoMessage() {}
 
 func (x *StripePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1412,7 +1507,7 @@ func (x *StripePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripePolicy.ProtoReflect.Descriptor instead.
 func (*StripePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{15}
+	return file_wire_common_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StripePolicy) GetCellSize() uint32 {
@@ -1431,7 +1526,7 @@ type InlinePolicy struct {
 
 func (x *InlinePolicy) Reset() {
 	*x = InlinePolicy{}
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1443,7 +1538,7 @@ func (x *InlinePolicy) String() string {
 func (*InlinePolicy) ProtoMessage() {}
 
 func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1456,7 +1551,7 @@ func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinePolicy.ProtoReflect.Descriptor instead.
 func (*InlinePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{16}
+	return file_wire_common_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *InlinePolicy) GetMaxSize() uint32 {
@@ -1476,7 +1571,7 @@ type FilesPolicy struct {
 
 func (x *FilesPolicy) Reset() {
 	*x = FilesPolicy{}
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +1583,7 @@ func (x *FilesPolicy) String() string {
 func (*FilesPolicy) ProtoMessage() {}
 
 func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +1596,7 @@ func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesPolicy.ProtoReflect.Descriptor instead.
 func (*FilesPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{17}
+	return file_wire_common_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FilesPolicy) GetChangeable() bool {
@@ -1522,7 +1617,7 @@ type VersionsPolicy struct {
 
 func (x *VersionsPolicy) Reset() {
 	*x = VersionsPolicy{}
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1629,7 @@ func (x *VersionsPolicy) String() string {
 func (*VersionsPolicy) ProtoMessage() {}
 
 func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1642,7 @@ func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsPolicy.ProtoReflect.Descriptor instead.
 func (*VersionsPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{18}
+	return file_wire_common_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *VersionsPolicy) GetDeletable() bool {
@@ -1569,7 +1664,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1581,7 +1676,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1594,7 +1689,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{19}
+	return file_wire_common_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ObjectLock) GetUntil() int64 {
@@ -1629,7 +1724,7 @@ type QuotaPolicy struct {
 
 func (x *QuotaPolicy) Reset() {
 	*x = QuotaPolicy{}
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1736,7 @@ func (x *QuotaPolicy) String() string {
 func (*QuotaPolicy) ProtoMessage() {}
 
 func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1749,7 @@ func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaPolicy.ProtoReflect.Descriptor instead.
 func (*QuotaPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{20}
+	return file_wire_common_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *QuotaPolicy) GetMaxBytes() uint64 {
@@ -1682,7 +1777,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1789,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1802,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{21}
+	return file_wire_common_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Tally) GetFiles() uint64 {
@@ -1744,7 +1839,7 @@ type Safety struct {
 
 func (x *Safety) Reset() {
 	*x = Safety{}
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1851,7 @@ func (x *Safety) String() string {
 func (*Safety) ProtoMessage() {}
 
 func (x *Safety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +1864,7 @@ func (x *Safety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safety.ProtoReflect.Descriptor instead.
 func (*Safety) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{22}
+	return file_wire_common_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Safety) GetLost() *Tally {
@@ -1865,7 +1960,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_wire_common_proto_msgTypes[23]
+	mi := &file_wire_common_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1877,7 +1972,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[23]
+	mi := &file_wire_common_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1890,7 +1985,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{23}
+	return file_wire_common_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Span) GetOffset() uint64 {
@@ -1991,7 +2086,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2003,7 +2098,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2016,7 +2111,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{24}
+	return file_wire_common_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Location) GetD() uint32 {
@@ -2072,7 +2167,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_wire_common_proto_msgTypes[25]
+	mi := &file_wire_common_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2084,7 +2179,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[25]
+	mi := &file_wire_common_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2097,7 +2192,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{25}
+	return file_wire_common_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Block) GetDisk() uint64 {
@@ -2139,7 +2234,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_wire_common_proto_msgTypes[26]
+	mi := &file_wire_common_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2151,7 +2246,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[26]
+	mi := &file_wire_common_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2164,7 +2259,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{26}
+	return file_wire_common_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Certificate) GetDisk() uint64 {
@@ -2235,7 +2330,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_wire_common_proto_msgTypes[27]
+	mi := &file_wire_common_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2342,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[27]
+	mi := &file_wire_common_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2355,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{27}
+	return file_wire_common_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Proof) GetDisk() uint64 {
@@ -2311,7 +2406,7 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x03uid\x18\x03 \x01(\rH\x00R\x03uid\x88\x01\x01\x12\x18\n" +
 	"\aprogram\x18\x04 \x01(\tR\aprogram\x12\x10\n" +
 	"\x03job\x18\x05 \x01(\tR\x03jobB\x06\n" +
-	"\x04_uid\"\xb4\a\n" +
+	"\x04_uid\"\xf5\a\n" +
 	"\x04Attr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2345,10 +2440,17 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x0eaccess_changed\x18\x1c \x01(\x03R\raccessChanged\x120\n" +
 	"\ahistory\x18\x1d \x01(\v2\x16.eggs.wire.AttrHistoryR\ahistory\x12\x1c\n" +
 	"\tsuccessor\x18\x1e \x01(\x06R\tsuccessor\x12\x16\n" +
-	"\x06sealed\x18\x1f \x01(\bR\x06sealed\x1a9\n" +
+	"\x06sealed\x18\x1f \x01(\bR\x06sealed\x12?\n" +
+	"\x0eearlier_access\x18  \x03(\v2\x18.eggs.wire.EarlierAccessR\rearlierAccess\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"]\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"o\n" +
+	"\rEarlierAccess\x12\x14\n" +
+	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
+	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\x12\x10\n" +
+	"\x03acl\x18\x05 \x01(\fR\x03acl\"]\n" +
 	"\vAttrHistory\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\x04R\x04mode\x12\x10\n" +
@@ -2382,12 +2484,13 @@ const file_wire_common_proto_rawDesc = "" +
 	"\avolumes\x18\x01 \x03(\v2\x17.eggs.wire.VolumeStatusR\avolumes\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x1d\n" +
 	"\n" +
-	"near_limit\x18\x03 \x01(\rR\tnearLimit\"k\n" +
+	"near_limit\x18\x03 \x01(\rR\tnearLimit\"\x87\x01\n" +
 	"\x05Usage\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x02 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05stamp\x18\x04 \x01(\x03R\x05stamp\"\x92\x03\n" +
+	"\x05stamp\x18\x04 \x01(\x03R\x05stamp\x12\x1a\n" +
+	"\bretained\x18\x05 \x01(\x04R\bretained\"\x92\x03\n" +
 	"\bPolicies\x125\n" +
 	"\bsnapshot\x18\x01 \x01(\v2\x19.eggs.wire.SnapshotPolicyR\bsnapshot\x12)\n" +
 	"\x04span\x18\x02 \x01(\v2\x15.eggs.wire.SpanPolicyR\x04span\x12/\n" +
@@ -2505,70 +2608,72 @@ func file_wire_common_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_wire_common_proto_goTypes = []any{
 	(SpanState)(0),         // 0: eggs.wire.SpanState
 	(*Error)(nil),          // 1: eggs.wire.Error
 	(*Process)(nil),        // 2: eggs.wire.Process
 	(*Actor)(nil),          // 3: eggs.wire.Actor
 	(*Attr)(nil),           // 4: eggs.wire.Attr
-	(*AttrHistory)(nil),    // 5: eggs.wire.AttrHistory
-	(*Presence)(nil),       // 6: eggs.wire.Presence
-	(*Confinement)(nil),    // 7: eggs.wire.Confinement
-	(*VolumeStatus)(nil),   // 8: eggs.wire.VolumeStatus
-	(*VolumeList)(nil),     // 9: eggs.wire.VolumeList
-	(*Usage)(nil),          // 10: eggs.wire.Usage
-	(*Policies)(nil),       // 11: eggs.wire.Policies
-	(*StoredPolicy)(nil),   // 12: eggs.wire.StoredPolicy
-	(*SnapshotPolicy)(nil), // 13: eggs.wire.SnapshotPolicy
-	(*SpanPolicy)(nil),     // 14: eggs.wire.SpanPolicy
-	(*SpanClass)(nil),      // 15: eggs.wire.SpanClass
-	(*StripePolicy)(nil),   // 16: eggs.wire.StripePolicy
-	(*InlinePolicy)(nil),   // 17: eggs.wire.InlinePolicy
-	(*FilesPolicy)(nil),    // 18: eggs.wire.FilesPolicy
-	(*VersionsPolicy)(nil), // 19: eggs.wire.VersionsPolicy
-	(*ObjectLock)(nil),     // 20: eggs.wire.ObjectLock
-	(*QuotaPolicy)(nil),    // 21: eggs.wire.QuotaPolicy
-	(*Tally)(nil),          // 22: eggs.wire.Tally
-	(*Safety)(nil),         // 23: eggs.wire.Safety
-	(*Span)(nil),           // 24: eggs.wire.Span
-	(*Location)(nil),       // 25: eggs.wire.Location
-	(*Block)(nil),          // 26: eggs.wire.Block
-	(*Certificate)(nil),    // 27: eggs.wire.Certificate
-	(*Proof)(nil),          // 28: eggs.wire.Proof
-	nil,                    // 29: eggs.wire.Attr.XattrsEntry
+	(*EarlierAccess)(nil),  // 5: eggs.wire.EarlierAccess
+	(*AttrHistory)(nil),    // 6: eggs.wire.AttrHistory
+	(*Presence)(nil),       // 7: eggs.wire.Presence
+	(*Confinement)(nil),    // 8: eggs.wire.Confinement
+	(*VolumeStatus)(nil),   // 9: eggs.wire.VolumeStatus
+	(*VolumeList)(nil),     // 10: eggs.wire.VolumeList
+	(*Usage)(nil),          // 11: eggs.wire.Usage
+	(*Policies)(nil),       // 12: eggs.wire.Policies
+	(*StoredPolicy)(nil),   // 13: eggs.wire.StoredPolicy
+	(*SnapshotPolicy)(nil), // 14: eggs.wire.SnapshotPolicy
+	(*SpanPolicy)(nil),     // 15: eggs.wire.SpanPolicy
+	(*SpanClass)(nil),      // 16: eggs.wire.SpanClass
+	(*StripePolicy)(nil),   // 17: eggs.wire.StripePolicy
+	(*InlinePolicy)(nil),   // 18: eggs.wire.InlinePolicy
+	(*FilesPolicy)(nil),    // 19: eggs.wire.FilesPolicy
+	(*VersionsPolicy)(nil), // 20: eggs.wire.VersionsPolicy
+	(*ObjectLock)(nil),     // 21: eggs.wire.ObjectLock
+	(*QuotaPolicy)(nil),    // 22: eggs.wire.QuotaPolicy
+	(*Tally)(nil),          // 23: eggs.wire.Tally
+	(*Safety)(nil),         // 24: eggs.wire.Safety
+	(*Span)(nil),           // 25: eggs.wire.Span
+	(*Location)(nil),       // 26: eggs.wire.Location
+	(*Block)(nil),          // 27: eggs.wire.Block
+	(*Certificate)(nil),    // 28: eggs.wire.Certificate
+	(*Proof)(nil),          // 29: eggs.wire.Proof
+	nil,                    // 30: eggs.wire.Attr.XattrsEntry
 }
 var file_wire_common_proto_depIdxs = []int32{
-	11, // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
-	29, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
-	10, // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
-	6,  // 3: eggs.wire.Attr.presences:type_name -> eggs.wire.Presence
-	5,  // 4: eggs.wire.Attr.history:type_name -> eggs.wire.AttrHistory
-	8,  // 5: eggs.wire.VolumeList.volumes:type_name -> eggs.wire.VolumeStatus
-	13, // 6: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	14, // 7: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
-	16, // 8: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
-	17, // 9: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
-	21, // 10: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
-	18, // 11: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
-	19, // 12: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
-	12, // 13: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
-	15, // 14: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
-	22, // 15: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
-	22, // 16: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
-	22, // 17: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
-	22, // 18: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
-	22, // 19: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
-	22, // 20: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
-	22, // 21: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
-	25, // 22: eggs.wire.Span.locations:type_name -> eggs.wire.Location
-	0,  // 23: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
-	26, // 24: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	12, // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
+	30, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
+	11, // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
+	7,  // 3: eggs.wire.Attr.presences:type_name -> eggs.wire.Presence
+	6,  // 4: eggs.wire.Attr.history:type_name -> eggs.wire.AttrHistory
+	5,  // 5: eggs.wire.Attr.earlier_access:type_name -> eggs.wire.EarlierAccess
+	9,  // 6: eggs.wire.VolumeList.volumes:type_name -> eggs.wire.VolumeStatus
+	14, // 7: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	15, // 8: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
+	17, // 9: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
+	18, // 10: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
+	22, // 11: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
+	19, // 12: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
+	20, // 13: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
+	13, // 14: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
+	16, // 15: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
+	23, // 16: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
+	23, // 17: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
+	23, // 18: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
+	23, // 19: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
+	23, // 20: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
+	23, // 21: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
+	23, // 22: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
+	26, // 23: eggs.wire.Span.locations:type_name -> eggs.wire.Location
+	0,  // 24: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
+	27, // 25: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_wire_common_proto_init() }
@@ -2583,7 +2688,7 @@ func file_wire_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_common_proto_rawDesc), len(file_wire_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{158, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{161, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -636,6 +636,9 @@ type Verb struct {
 	//	*Verb_MoveCharge
 	//	*Verb_SettleErases
 	//	*Verb_MarkArchived
+	//	*Verb_ReportRetained
+	//	*Verb_RetainedReported
+	//	*Verb_CountVersion
 	Verb isVerb_Verb `protobuf_oneof:"verb"`
 	// Of a verb that may end a name, or is administrative. Absent in a request: that of the Hello. Since version 22.
 	Actor         *Actor `protobuf:"bytes,96,opt,name=actor,proto3" json:"actor,omitempty"`
@@ -1409,6 +1412,33 @@ func (x *Verb) GetMarkArchived() *MarkArchived {
 	return nil
 }
 
+func (x *Verb) GetReportRetained() *RetainedSum {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_ReportRetained); ok {
+			return x.ReportRetained
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetRetainedReported() *RetainedSum {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_RetainedReported); ok {
+			return x.RetainedReported
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetCountVersion() *VersionPair {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_CountVersion); ok {
+			return x.CountVersion
+		}
+	}
+	return nil
+}
+
 func (x *Verb) GetActor() *Actor {
 	if x != nil {
 		return x.Actor
@@ -1750,6 +1780,19 @@ type Verb_MarkArchived struct {
 	MarkArchived *MarkArchived `protobuf:"bytes,99,opt,name=mark_archived,json=markArchived,proto3,oneof"` // since version 26
 }
 
+type Verb_ReportRetained struct {
+	// retained bytes, since version 27
+	ReportRetained *RetainedSum `protobuf:"bytes,100,opt,name=report_retained,json=reportRetained,proto3,oneof"` // records it in its directory, unless that is gone or has a later one
+}
+
+type Verb_RetainedReported struct {
+	RetainedReported *RetainedSum `protobuf:"bytes,101,opt,name=retained_reported,json=retainedReported,proto3,oneof"` // ends its listing in its shard, unless it has changed since
+}
+
+type Verb_CountVersion struct {
+	CountVersion *VersionPair `protobuf:"bytes,102,opt,name=count_version,json=countVersion,proto3,oneof"` // ends its listing, and counts the version unless it has another next one
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1911,6 +1954,12 @@ func (*Verb_MoveCharge) isVerb_Verb() {}
 func (*Verb_SettleErases) isVerb_Verb() {}
 
 func (*Verb_MarkArchived) isVerb_Verb() {}
+
+func (*Verb_ReportRetained) isVerb_Verb() {}
+
+func (*Verb_RetainedReported) isVerb_Verb() {}
+
+func (*Verb_CountVersion) isVerb_Verb() {}
 
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5079,6 +5128,7 @@ func (x *RecheckLink) GetLink() *Link {
 }
 
 // ScanLinks examines the shard's next edges, and lists the links among them as unreported. It is a no-op at the end.
+// Since version 27 it goes on with the snapshot edges, and counts their bytes.
 type ScanLinks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -9559,6 +9609,7 @@ type ShardQuery struct {
 	//	*ShardQuery_StatLinks
 	//	*ShardQuery_ListNameless
 	//	*ShardQuery_ListLost
+	//	*ShardQuery_CompareVersions
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"`         // the caller, as in ShardRequest; 0: it has no leases
 	Confinement   *Confinement       `protobuf:"bytes,26,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
@@ -9872,6 +9923,15 @@ func (x *ShardQuery) GetListLost() *ListLost {
 	return nil
 }
 
+func (x *ShardQuery) GetCompareVersions() *VersionPairs {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_CompareVersions); ok {
+			return x.CompareVersions
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
@@ -10013,6 +10073,10 @@ type ShardQuery_ListLost struct {
 	ListLost *ListLost `protobuf:"bytes,34,opt,name=list_lost,json=listLost,proto3,oneof"` // since version 25
 }
 
+type ShardQuery_CompareVersions struct {
+	CompareVersions *VersionPairs `protobuf:"bytes,35,opt,name=compare_versions,json=compareVersions,proto3,oneof"` // since version 27
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -10071,6 +10135,8 @@ func (*ShardQuery_ListNameless) isShardQuery_Query() {}
 
 func (*ShardQuery_ListLost) isShardQuery_Query() {}
 
+func (*ShardQuery_CompareVersions) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -10104,6 +10170,7 @@ type ShardAnswer struct {
 	//	*ShardAnswer_StatLinks
 	//	*ShardAnswer_ListNameless
 	//	*ShardAnswer_ListLost
+	//	*ShardAnswer_CompareVersions
 	Answer isShardAnswer_Answer `protobuf_oneof:"answer"`
 	// For a query of an epoch, and a Stat with presences: the highest SnapshotCatalog.removals by which the shard has
 	// freed something. The answer may lack what only snapshots retained that were removed by then. Since version 16.
@@ -10408,6 +10475,15 @@ func (x *ShardAnswer) GetListLost() *LostFiles {
 	return nil
 }
 
+func (x *ShardAnswer) GetCompareVersions() *VersionPairs {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_CompareVersions); ok {
+			return x.CompareVersions
+		}
+	}
+	return nil
+}
+
 func (x *ShardAnswer) GetRemovals() uint64 {
 	if x != nil {
 		return x.Removals
@@ -10531,6 +10607,10 @@ type ShardAnswer_ListLost struct {
 	ListLost *LostFiles `protobuf:"bytes,34,opt,name=list_lost,json=listLost,proto3,oneof"`
 }
 
+type ShardAnswer_CompareVersions struct {
+	CompareVersions *VersionPairs `protobuf:"bytes,35,opt,name=compare_versions,json=compareVersions,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -10586,6 +10666,8 @@ func (*ShardAnswer_StatLinks) isShardAnswer_Answer() {}
 func (*ShardAnswer_ListNameless) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_ListLost) isShardAnswer_Answer() {}
+
+func (*ShardAnswer_CompareVersions) isShardAnswer_Answer() {}
 
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
@@ -10802,8 +10884,9 @@ type Stat struct {
 	Ids   []uint64               `protobuf:"fixed64,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
 	At    int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
 	// Since version 16.
-	Epoch         uint64 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`         // as in Lookup
-	Presences     bool   `protobuf:"varint,4,opt,name=presences,proto3" json:"presences,omitempty"` // fill those of directories. It recalls no lease, so other attributes may be out of date
+	Epoch         uint64 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // as in Lookup
+	Presences     bool   `protobuf:"varint,4,opt,name=presences,proto3" json:"presences,omitempty"`                              // fill those of directories. It recalls no lease, so other attributes may be out of date
+	EarlierAccess bool   `protobuf:"varint,5,opt,name=earlier_access,json=earlierAccess,proto3" json:"earlier_access,omitempty"` // fill those of the attributes. Since version 27
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10862,6 +10945,13 @@ func (x *Stat) GetEpoch() uint64 {
 func (x *Stat) GetPresences() bool {
 	if x != nil {
 		return x.Presences
+	}
+	return false
+}
+
+func (x *Stat) GetEarlierAccess() bool {
+	if x != nil {
+		return x.EarlierAccess
 	}
 	return false
 }
@@ -11819,6 +11909,7 @@ type TransientFile struct {
 	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	Size          uint64                 `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
 	Expired       bool                   `protobuf:"varint,6,opt,name=expired,proto3" json:"expired,omitempty"` // deadline <= the group time
+	Writer        uint64                 `protobuf:"fixed64,7,opt,name=writer,proto3" json:"writer,omitempty"`  // in idle: its client, which was registered in dir. Since version 27
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11895,6 +11986,13 @@ func (x *TransientFile) GetExpired() bool {
 	return false
 }
 
+func (x *TransientFile) GetWriter() uint64 {
+	if x != nil {
+		return x.Writer
+	}
+	return 0
+}
+
 type TransientFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Files         []*TransientFile       `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
@@ -11905,6 +12003,8 @@ type TransientFiles struct {
 	DeferredDisks []uint64               `protobuf:"fixed64,6,rep,packed,name=deferred_disks,json=deferredDisks,proto3" json:"deferred_disks,omitempty"` // with due, in the first page: those that await SettleErases. Since version 23
 	Abandoned     []*TransientFile       `protobuf:"bytes,7,rep,name=abandoned,proto3" json:"abandoned,omitempty"`                                       // with due: the files with keep_as, which files omits. Since version 24
 	Lapsed        []uint64               `protobuf:"fixed64,8,rep,packed,name=lapsed,proto3" json:"lapsed,omitempty"`                                    // with due: the files that no longer wait for their writers. Since version 26
+	// With due: the files with keep_as that have not changed for minutes, but are before their deadline. Since version 27.
+	Idle          []*TransientFile `protobuf:"bytes,9,rep,name=idle,proto3" json:"idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11991,6 +12091,13 @@ func (x *TransientFiles) GetAbandoned() []*TransientFile {
 func (x *TransientFiles) GetLapsed() []uint64 {
 	if x != nil {
 		return x.Lapsed
+	}
+	return nil
+}
+
+func (x *TransientFiles) GetIdle() []*TransientFile {
+	if x != nil {
+		return x.Idle
 	}
 	return nil
 }
@@ -13027,12 +13134,15 @@ func (x *ReportBad) GetBlocks() []*BadBlock {
 
 // ListUsage lists, by id, the directories whose usage is not yet reported to their parent.
 type ListUsage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	After         uint64                 `protobuf:"fixed64,1,opt,name=after,proto3" json:"after,omitempty"`
-	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	AfterStub     uint64                 `protobuf:"fixed64,3,opt,name=after_stub,json=afterStub,proto3" json:"after_stub,omitempty"` // where the links begin. Since version 18
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	After     uint64                 `protobuf:"fixed64,1,opt,name=after,proto3" json:"after,omitempty"`
+	Limit     uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	AfterStub uint64                 `protobuf:"fixed64,3,opt,name=after_stub,json=afterStub,proto3" json:"after_stub,omitempty"` // where the links begin. Since version 18
+	// Where retained and uncompared begin. Since version 27.
+	AfterRetained   uint64 `protobuf:"fixed64,4,opt,name=after_retained,json=afterRetained,proto3" json:"after_retained,omitempty"`
+	AfterUncompared uint64 `protobuf:"fixed64,5,opt,name=after_uncompared,json=afterUncompared,proto3" json:"after_uncompared,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ListUsage) Reset() {
@@ -13082,6 +13192,20 @@ func (x *ListUsage) GetLimit() uint32 {
 func (x *ListUsage) GetAfterStub() uint64 {
 	if x != nil {
 		return x.AfterStub
+	}
+	return 0
+}
+
+func (x *ListUsage) GetAfterRetained() uint64 {
+	if x != nil {
+		return x.AfterRetained
+	}
+	return 0
+}
+
+func (x *ListUsage) GetAfterUncompared() uint64 {
+	if x != nil {
+		return x.AfterUncompared
 	}
 	return 0
 }
@@ -13151,8 +13275,11 @@ type ChangedDirs struct {
 	Dirs  []*ChangedDir          `protobuf:"bytes,1,rep,name=dirs,proto3" json:"dirs,omitempty"` // since version 18 also anchors, which have no owner and report to their links
 	End   bool                   `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
 	// Since version 18.
-	Links         []*Link `protobuf:"bytes,3,rep,name=links,proto3" json:"links,omitempty"` // unreported ones, by stub; fewer than the limit at the end
-	Scan          bool    `protobuf:"varint,4,opt,name=scan,proto3" json:"scan,omitempty"`  // ScanLinks has edges left
+	Links []*Link `protobuf:"bytes,3,rep,name=links,proto3" json:"links,omitempty"` // unreported ones, by stub; fewer than the limit at the end
+	Scan  bool    `protobuf:"varint,4,opt,name=scan,proto3" json:"scan,omitempty"`  // ScanLinks has edges left
+	// Since version 27.
+	Retained      []*RetainedSum `protobuf:"bytes,5,rep,name=retained,proto3" json:"retained,omitempty"`     // unreported ones, by directory; fewer than the limit at the end
+	Uncompared    []*VersionPair `protobuf:"bytes,6,rep,name=uncompared,proto3" json:"uncompared,omitempty"` // by file, likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13215,6 +13342,227 @@ func (x *ChangedDirs) GetScan() bool {
 	return false
 }
 
+func (x *ChangedDirs) GetRetained() []*RetainedSum {
+	if x != nil {
+		return x.Retained
+	}
+	return nil
+}
+
+func (x *ChangedDirs) GetUncompared() []*VersionPair {
+	if x != nil {
+		return x.Uncompared
+	}
+	return nil
+}
+
+// RetainedSum is the total Usage.retained of a directory's children in one shard: its subdirectories, also removed
+// ones, and the anchors whose oldest link it has.
+type RetainedSum struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Volume        uint64                 `protobuf:"fixed64,2,opt,name=volume,proto3" json:"volume,omitempty"` // a directory of another volume ignores the sum
+	Shard         uint32                 `protobuf:"varint,3,opt,name=shard,proto3" json:"shard,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Stamp         int64                  `protobuf:"varint,5,opt,name=stamp,proto3" json:"stamp,omitempty"` // when it last changed, in the time of that shard
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetainedSum) Reset() {
+	*x = RetainedSum{}
+	mi := &file_wire_shard_proto_msgTypes[144]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetainedSum) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetainedSum) ProtoMessage() {}
+
+func (x *RetainedSum) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[144]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetainedSum.ProtoReflect.Descriptor instead.
+func (*RetainedSum) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+}
+
+func (x *RetainedSum) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *RetainedSum) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *RetainedSum) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *RetainedSum) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *RetainedSum) GetStamp() int64 {
+	if x != nil {
+		return x.Stamp
+	}
+	return 0
+}
+
+// VersionPair is a snapshot edge whose file is in another shard, together with the next version of its name.
+type VersionPair struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
+	File          uint64                 `protobuf:"fixed64,4,opt,name=file,proto3" json:"file,omitempty"`
+	Next          uint64                 `protobuf:"fixed64,5,opt,name=next,proto3" json:"next,omitempty"`
+	Shared        uint64                 `protobuf:"varint,6,opt,name=shared,proto3" json:"shared,omitempty"` // bytes of file that next has too. compare_versions fills it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VersionPair) Reset() {
+	*x = VersionPair{}
+	mi := &file_wire_shard_proto_msgTypes[145]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VersionPair) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VersionPair) ProtoMessage() {}
+
+func (x *VersionPair) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[145]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VersionPair.ProtoReflect.Descriptor instead.
+func (*VersionPair) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{145}
+}
+
+func (x *VersionPair) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *VersionPair) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *VersionPair) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *VersionPair) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *VersionPair) GetNext() uint64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *VersionPair) GetShared() uint64 {
+	if x != nil {
+		return x.Shared
+	}
+	return 0
+}
+
+type VersionPairs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pairs         []*VersionPair         `protobuf:"bytes,1,rep,name=pairs,proto3" json:"pairs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VersionPairs) Reset() {
+	*x = VersionPairs{}
+	mi := &file_wire_shard_proto_msgTypes[146]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VersionPairs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VersionPairs) ProtoMessage() {}
+
+func (x *VersionPairs) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[146]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VersionPairs.ProtoReflect.Descriptor instead.
+func (*VersionPairs) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{146}
+}
+
+func (x *VersionPairs) GetPairs() []*VersionPair {
+	if x != nil {
+		return x.Pairs
+	}
+	return nil
+}
+
 // ListNameless lists the uses of nameless files, which are kept only because others share their spans. It examines
 // about limit extents, of the files with ids above after. So a page that is not the last may be empty.
 type ListNameless struct {
@@ -13227,7 +13575,7 @@ type ListNameless struct {
 
 func (x *ListNameless) Reset() {
 	*x = ListNameless{}
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13239,7 +13587,7 @@ func (x *ListNameless) String() string {
 func (*ListNameless) ProtoMessage() {}
 
 func (x *ListNameless) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13252,7 +13600,7 @@ func (x *ListNameless) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNameless.ProtoReflect.Descriptor instead.
 func (*ListNameless) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+	return file_wire_shard_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ListNameless) GetAfter() uint64 {
@@ -13280,7 +13628,7 @@ type NamelessUses struct {
 
 func (x *NamelessUses) Reset() {
 	*x = NamelessUses{}
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13292,7 +13640,7 @@ func (x *NamelessUses) String() string {
 func (*NamelessUses) ProtoMessage() {}
 
 func (x *NamelessUses) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13305,7 +13653,7 @@ func (x *NamelessUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUses.ProtoReflect.Descriptor instead.
 func (*NamelessUses) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{145}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *NamelessUses) GetUses() []*NamelessUse {
@@ -13344,7 +13692,7 @@ type NamelessUse struct {
 
 func (x *NamelessUse) Reset() {
 	*x = NamelessUse{}
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13356,7 +13704,7 @@ func (x *NamelessUse) String() string {
 func (*NamelessUse) ProtoMessage() {}
 
 func (x *NamelessUse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13369,7 +13717,7 @@ func (x *NamelessUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUse.ProtoReflect.Descriptor instead.
 func (*NamelessUse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{146}
+	return file_wire_shard_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *NamelessUse) GetFile() uint64 {
@@ -13423,7 +13771,7 @@ type ListStored struct {
 
 func (x *ListStored) Reset() {
 	*x = ListStored{}
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13435,7 +13783,7 @@ func (x *ListStored) String() string {
 func (*ListStored) ProtoMessage() {}
 
 func (x *ListStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13448,7 +13796,7 @@ func (x *ListStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
 func (*ListStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{147}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150}
 }
 
 // StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
@@ -13463,7 +13811,7 @@ type StoredBytes struct {
 
 func (x *StoredBytes) Reset() {
 	*x = StoredBytes{}
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13475,7 +13823,7 @@ func (x *StoredBytes) String() string {
 func (*StoredBytes) ProtoMessage() {}
 
 func (x *StoredBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13488,7 +13836,7 @@ func (x *StoredBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
 func (*StoredBytes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{148}
+	return file_wire_shard_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *StoredBytes) GetVolumes() []uint64 {
@@ -13516,7 +13864,7 @@ type StatVolumes struct {
 
 func (x *StatVolumes) Reset() {
 	*x = StatVolumes{}
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13528,7 +13876,7 @@ func (x *StatVolumes) String() string {
 func (*StatVolumes) ProtoMessage() {}
 
 func (x *StatVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13541,7 +13889,7 @@ func (x *StatVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
 func (*StatVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{149}
+	return file_wire_shard_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *StatVolumes) GetIds() []uint64 {
@@ -13564,7 +13912,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13576,7 +13924,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13589,7 +13937,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{150}
+	return file_wire_shard_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -13624,7 +13972,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13636,7 +13984,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13649,7 +13997,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{151}
+	return file_wire_shard_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -13687,7 +14035,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13699,7 +14047,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13712,7 +14060,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{152}
+	return file_wire_shard_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -13755,7 +14103,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13767,7 +14115,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13780,7 +14128,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{153}
+	return file_wire_shard_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -13825,7 +14173,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13837,7 +14185,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13850,7 +14198,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{154}
+	return file_wire_shard_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -13894,7 +14242,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13906,7 +14254,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13919,7 +14267,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{155}
+	return file_wire_shard_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -13968,7 +14316,7 @@ type ListLost struct {
 
 func (x *ListLost) Reset() {
 	*x = ListLost{}
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13980,7 +14328,7 @@ func (x *ListLost) String() string {
 func (*ListLost) ProtoMessage() {}
 
 func (x *ListLost) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13993,7 +14341,7 @@ func (x *ListLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLost.ProtoReflect.Descriptor instead.
 func (*ListLost) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{156}
+	return file_wire_shard_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ListLost) GetGone() []uint64 {
@@ -14023,7 +14371,7 @@ type LostFiles struct {
 
 func (x *LostFiles) Reset() {
 	*x = LostFiles{}
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14035,7 +14383,7 @@ func (x *LostFiles) String() string {
 func (*LostFiles) ProtoMessage() {}
 
 func (x *LostFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14048,7 +14396,7 @@ func (x *LostFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostFiles.ProtoReflect.Descriptor instead.
 func (*LostFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{157}
+	return file_wire_shard_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *LostFiles) GetFiles() []uint64 {
@@ -14098,7 +14446,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14110,7 +14458,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14123,7 +14471,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{158}
+	return file_wire_shard_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -14156,7 +14504,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14168,7 +14516,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14181,7 +14529,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{159}
+	return file_wire_shard_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -14211,7 +14559,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14223,7 +14571,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14236,7 +14584,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{160}
+	return file_wire_shard_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -14332,7 +14680,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14344,7 +14692,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14357,7 +14705,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{161}
+	return file_wire_shard_proto_rawDescGZIP(), []int{164}
 }
 
 type Fault struct {
@@ -14371,7 +14719,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14383,7 +14731,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14396,7 +14744,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{162}
+	return file_wire_shard_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -14429,7 +14777,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[163]
+	mi := &file_wire_shard_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14441,7 +14789,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[163]
+	mi := &file_wire_shard_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14454,7 +14802,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{163}
+	return file_wire_shard_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -14498,7 +14846,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[164]
+	mi := &file_wire_shard_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14510,7 +14858,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[164]
+	mi := &file_wire_shard_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14523,7 +14871,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{164}
+	return file_wire_shard_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -14650,7 +14998,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[165]
+	mi := &file_wire_shard_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14662,7 +15010,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[165]
+	mi := &file_wire_shard_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14675,7 +15023,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{165}
+	return file_wire_shard_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -14747,7 +15095,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xce%\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\x97'\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -14853,7 +15201,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vmove_charge\x18a \x01(\v2\x15.eggs.wire.MoveChargeH\x00R\n" +
 	"moveCharge\x12>\n" +
 	"\rsettle_erases\x18b \x01(\v2\x17.eggs.wire.SettleErasesH\x00R\fsettleErases\x12>\n" +
-	"\rmark_archived\x18c \x01(\v2\x17.eggs.wire.MarkArchivedH\x00R\fmarkArchived\x12&\n" +
+	"\rmark_archived\x18c \x01(\v2\x17.eggs.wire.MarkArchivedH\x00R\fmarkArchived\x12A\n" +
+	"\x0freport_retained\x18d \x01(\v2\x16.eggs.wire.RetainedSumH\x00R\x0ereportRetained\x12E\n" +
+	"\x11retained_reported\x18e \x01(\v2\x16.eggs.wire.RetainedSumH\x00R\x10retainedReported\x12=\n" +
+	"\rcount_version\x18f \x01(\v2\x16.eggs.wire.VersionPairH\x00R\fcountVersion\x12&\n" +
 	"\x05actor\x18` \x01(\v2\x10.eggs.wire.ActorR\x05actorB\x06\n" +
 	"\x04verb\"\xee\b\n" +
 	"\x06Result\x12A\n" +
@@ -15447,7 +15798,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\x91\x0e\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xd7\x0e\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -15491,11 +15842,12 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"stat_links\x18\x1f \x01(\v2\x14.eggs.wire.StatLinksH\x00R\tstatLinks\x12>\n" +
 	"\rlist_nameless\x18! \x01(\v2\x17.eggs.wire.ListNamelessH\x00R\flistNameless\x122\n" +
-	"\tlist_lost\x18\" \x01(\v2\x13.eggs.wire.ListLostH\x00R\blistLost\x12\x16\n" +
+	"\tlist_lost\x18\" \x01(\v2\x13.eggs.wire.ListLostH\x00R\blistLost\x12D\n" +
+	"\x10compare_versions\x18# \x01(\v2\x17.eggs.wire.VersionPairsH\x00R\x0fcompareVersions\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holder\x128\n" +
 	"\vconfinement\x18\x1a \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\x12\x16\n" +
 	"\x06client\x18  \x01(\x06R\x06clientB\a\n" +
-	"\x05query\"\x86\r\n" +
+	"\x05query\"\xcc\r\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
 	"\x06lookup\x18\x02 \x01(\v2\x10.eggs.wire.EntryH\x00R\x06lookup\x12&\n" +
@@ -15536,7 +15888,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"stat_links\x18\x1f \x01(\v2\x10.eggs.wire.LinksH\x00R\tstatLinks\x12>\n" +
 	"\rlist_nameless\x18  \x01(\v2\x17.eggs.wire.NamelessUsesH\x00R\flistNameless\x123\n" +
-	"\tlist_lost\x18\" \x01(\v2\x14.eggs.wire.LostFilesH\x00R\blistLost\x12\x1a\n" +
+	"\tlist_lost\x18\" \x01(\v2\x14.eggs.wire.LostFilesH\x00R\blistLost\x12D\n" +
+	"\x10compare_versions\x18# \x01(\v2\x17.eggs.wire.VersionPairsH\x00R\x0fcompareVersions\x12\x1a\n" +
 	"\bremovals\x18\x1c \x01(\x04R\bremovalsB\b\n" +
 	"\x06answer\"T\n" +
 	"\x06Lookup\x12\x10\n" +
@@ -15558,12 +15911,13 @@ const file_wire_shard_proto_rawDesc = "" +
 	" \x01(\x03R\x06origin\x126\n" +
 	"\vobject_lock\x18\v \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
 	"objectLock\x12\x16\n" +
-	"\x06anchor\x18\f \x01(\x06R\x06anchor\"\\\n" +
+	"\x06anchor\x18\f \x01(\x06R\x06anchor\"\x83\x01\n" +
 	"\x04Stat\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x1c\n" +
-	"\tpresences\x18\x04 \x01(\bR\tpresences\".\n" +
+	"\tpresences\x18\x04 \x01(\bR\tpresences\x12%\n" +
+	"\x0eearlier_access\x18\x05 \x01(\bR\rearlierAccess\".\n" +
 	"\x05Attrs\x12%\n" +
 	"\x05attrs\x18\x01 \x03(\v2\x0f.eggs.wire.AttrR\x05attrs\"\xcf\x01\n" +
 	"\aReadDir\x12\x10\n" +
@@ -15645,14 +15999,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +
 	"\n" +
 	"due_before\x18\x03 \x01(\x03R\tdueBefore\x12\x10\n" +
-	"\x03due\x18\x04 \x01(\bR\x03due\"\x8f\x01\n" +
+	"\x03due\x18\x04 \x01(\bR\x03due\"\xa7\x01\n" +
 	"\rTransientFile\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x03R\bdeadline\x12\x10\n" +
 	"\x03dir\x18\x03 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\x04R\x04size\x12\x18\n" +
-	"\aexpired\x18\x06 \x01(\bR\aexpired\"\xb5\x02\n" +
+	"\aexpired\x18\x06 \x01(\bR\aexpired\x12\x16\n" +
+	"\x06writer\x18\a \x01(\x06R\x06writer\"\xe3\x02\n" +
 	"\x0eTransientFiles\x12.\n" +
 	"\x05files\x18\x01 \x03(\v2\x18.eggs.wire.TransientFileR\x05files\x12\x10\n" +
 	"\x03now\x18\x02 \x01(\x03R\x03now\x12\x10\n" +
@@ -15662,7 +16017,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"endedLinks\x12%\n" +
 	"\x0edeferred_disks\x18\x06 \x03(\x06R\rdeferredDisks\x126\n" +
 	"\tabandoned\x18\a \x03(\v2\x18.eggs.wire.TransientFileR\tabandoned\x12\x16\n" +
-	"\x06lapsed\x18\b \x03(\x06R\x06lapsed\"\xd9\x01\n" +
+	"\x06lapsed\x18\b \x03(\x06R\x06lapsed\x12,\n" +
+	"\x04idle\x18\t \x03(\v2\x18.eggs.wire.TransientFileR\x04idle\"\xd9\x01\n" +
 	"\rListSnapshots\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x14\n" +
@@ -15749,22 +16105,43 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04disk\x18\x03 \x01(\x06R\x04disk\x12\x14\n" +
 	"\x05block\x18\x04 \x01(\x06R\x05block\"8\n" +
 	"\tReportBad\x12+\n" +
-	"\x06blocks\x18\x01 \x03(\v2\x13.eggs.wire.BadBlockR\x06blocks\"V\n" +
+	"\x06blocks\x18\x01 \x03(\v2\x13.eggs.wire.BadBlockR\x06blocks\"\xa8\x01\n" +
 	"\tListUsage\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +
 	"\n" +
-	"after_stub\x18\x03 \x01(\x06R\tafterStub\"Z\n" +
+	"after_stub\x18\x03 \x01(\x06R\tafterStub\x12%\n" +
+	"\x0eafter_retained\x18\x04 \x01(\x06R\rafterRetained\x12)\n" +
+	"\x10after_uncompared\x18\x05 \x01(\x06R\x0fafterUncompared\"Z\n" +
 	"\n" +
 	"ChangedDir\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x06R\x05owner\x12&\n" +
-	"\x05usage\x18\x03 \x01(\v2\x10.eggs.wire.UsageR\x05usage\"\x85\x01\n" +
+	"\x05usage\x18\x03 \x01(\v2\x10.eggs.wire.UsageR\x05usage\"\xf1\x01\n" +
 	"\vChangedDirs\x12)\n" +
 	"\x04dirs\x18\x01 \x03(\v2\x15.eggs.wire.ChangedDirR\x04dirs\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12%\n" +
 	"\x05links\x18\x03 \x03(\v2\x0f.eggs.wire.LinkR\x05links\x12\x12\n" +
-	"\x04scan\x18\x04 \x01(\bR\x04scan\":\n" +
+	"\x04scan\x18\x04 \x01(\bR\x04scan\x122\n" +
+	"\bretained\x18\x05 \x03(\v2\x16.eggs.wire.RetainedSumR\bretained\x126\n" +
+	"\n" +
+	"uncompared\x18\x06 \x03(\v2\x16.eggs.wire.VersionPairR\n" +
+	"uncompared\"y\n" +
+	"\vRetainedSum\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
+	"\x06volume\x18\x02 \x01(\x06R\x06volume\x12\x14\n" +
+	"\x05shard\x18\x03 \x01(\rR\x05shard\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
+	"\x05stamp\x18\x05 \x01(\x03R\x05stamp\"\x87\x01\n" +
+	"\vVersionPair\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x12\n" +
+	"\x04file\x18\x04 \x01(\x06R\x04file\x12\x12\n" +
+	"\x04next\x18\x05 \x01(\x06R\x04next\x12\x16\n" +
+	"\x06shared\x18\x06 \x01(\x04R\x06shared\"<\n" +
+	"\fVersionPairs\x12,\n" +
+	"\x05pairs\x18\x01 \x03(\v2\x16.eggs.wire.VersionPairR\x05pairs\":\n" +
 	"\fListNameless\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"`\n" +
@@ -15905,7 +16282,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 166)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 169)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -16053,80 +16430,83 @@ var file_wire_shard_proto_goTypes = []any{
 	(*ListUsage)(nil),          // 143: eggs.wire.ListUsage
 	(*ChangedDir)(nil),         // 144: eggs.wire.ChangedDir
 	(*ChangedDirs)(nil),        // 145: eggs.wire.ChangedDirs
-	(*ListNameless)(nil),       // 146: eggs.wire.ListNameless
-	(*NamelessUses)(nil),       // 147: eggs.wire.NamelessUses
-	(*NamelessUse)(nil),        // 148: eggs.wire.NamelessUse
-	(*ListStored)(nil),         // 149: eggs.wire.ListStored
-	(*StoredBytes)(nil),        // 150: eggs.wire.StoredBytes
-	(*StatVolumes)(nil),        // 151: eggs.wire.StatVolumes
-	(*ListNarrow)(nil),         // 152: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 153: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 154: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 155: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 156: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 157: eggs.wire.SafetyPage
-	(*ListLost)(nil),           // 158: eggs.wire.ListLost
-	(*LostFiles)(nil),          // 159: eggs.wire.LostFiles
-	(*ListUnsafe)(nil),         // 160: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 161: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 162: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 163: eggs.wire.CheckShard
-	(*Fault)(nil),              // 164: eggs.wire.Fault
-	(*Faults)(nil),             // 165: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 166: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 167: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 168: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 169: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 170: eggs.wire.EpochStep
-	(*Error)(nil),              // 171: eggs.wire.Error
-	(*Process)(nil),            // 172: eggs.wire.Process
-	(*Attr)(nil),               // 173: eggs.wire.Attr
-	(*Register)(nil),           // 174: eggs.wire.Register
-	(*Unregister)(nil),         // 175: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 176: eggs.wire.SetLocks
-	(*Evict)(nil),              // 177: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 178: eggs.wire.GuardVolume
-	(*Actor)(nil),              // 179: eggs.wire.Actor
-	(*Registered)(nil),         // 180: eggs.wire.Registered
-	(*LocksSet)(nil),           // 181: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 182: eggs.wire.Evicted
-	(*Certificate)(nil),        // 183: eggs.wire.Certificate
-	(*Proof)(nil),              // 184: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 185: eggs.wire.ObjectLock
-	(*LinkLease)(nil),          // 186: eggs.wire.LinkLease
-	(*AttrHistory)(nil),        // 187: eggs.wire.AttrHistory
-	(*Policies)(nil),           // 188: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 189: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 190: eggs.wire.Clearance
-	(*Location)(nil),           // 191: eggs.wire.Location
-	(*Usage)(nil),              // 192: eggs.wire.Usage
-	(*Delegate)(nil),           // 193: eggs.wire.Delegate
-	(*Presence)(nil),           // 194: eggs.wire.Presence
-	(*TestLock)(nil),           // 195: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 196: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 197: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 198: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 199: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 200: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 201: eggs.wire.SpanClass
-	(*Span)(nil),               // 202: eggs.wire.Span
-	(*Safety)(nil),             // 203: eggs.wire.Safety
+	(*RetainedSum)(nil),        // 146: eggs.wire.RetainedSum
+	(*VersionPair)(nil),        // 147: eggs.wire.VersionPair
+	(*VersionPairs)(nil),       // 148: eggs.wire.VersionPairs
+	(*ListNameless)(nil),       // 149: eggs.wire.ListNameless
+	(*NamelessUses)(nil),       // 150: eggs.wire.NamelessUses
+	(*NamelessUse)(nil),        // 151: eggs.wire.NamelessUse
+	(*ListStored)(nil),         // 152: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 153: eggs.wire.StoredBytes
+	(*StatVolumes)(nil),        // 154: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 155: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 156: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 157: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 158: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 159: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 160: eggs.wire.SafetyPage
+	(*ListLost)(nil),           // 161: eggs.wire.ListLost
+	(*LostFiles)(nil),          // 162: eggs.wire.LostFiles
+	(*ListUnsafe)(nil),         // 163: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 164: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 165: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 166: eggs.wire.CheckShard
+	(*Fault)(nil),              // 167: eggs.wire.Fault
+	(*Faults)(nil),             // 168: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 169: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 170: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 171: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 172: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 173: eggs.wire.EpochStep
+	(*Error)(nil),              // 174: eggs.wire.Error
+	(*Process)(nil),            // 175: eggs.wire.Process
+	(*Attr)(nil),               // 176: eggs.wire.Attr
+	(*Register)(nil),           // 177: eggs.wire.Register
+	(*Unregister)(nil),         // 178: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 179: eggs.wire.SetLocks
+	(*Evict)(nil),              // 180: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 181: eggs.wire.GuardVolume
+	(*Actor)(nil),              // 182: eggs.wire.Actor
+	(*Registered)(nil),         // 183: eggs.wire.Registered
+	(*LocksSet)(nil),           // 184: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 185: eggs.wire.Evicted
+	(*Certificate)(nil),        // 186: eggs.wire.Certificate
+	(*Proof)(nil),              // 187: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 188: eggs.wire.ObjectLock
+	(*LinkLease)(nil),          // 189: eggs.wire.LinkLease
+	(*AttrHistory)(nil),        // 190: eggs.wire.AttrHistory
+	(*Policies)(nil),           // 191: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 192: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 193: eggs.wire.Clearance
+	(*Location)(nil),           // 194: eggs.wire.Location
+	(*Usage)(nil),              // 195: eggs.wire.Usage
+	(*Delegate)(nil),           // 196: eggs.wire.Delegate
+	(*Presence)(nil),           // 197: eggs.wire.Presence
+	(*TestLock)(nil),           // 198: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 199: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 200: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 201: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 202: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 203: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 204: eggs.wire.SpanClass
+	(*Span)(nil),               // 205: eggs.wire.Span
+	(*Safety)(nil),             // 206: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	168, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	169, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	170, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	171, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	171, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	172, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	173, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	174, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	39,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	172, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	175, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
 	43,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
-	173, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	176, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
 	115, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
@@ -16148,10 +16528,10 @@ var file_wire_shard_proto_depIdxs = []int32{
 	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	174, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	175, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	176, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	177, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	177, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	178, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	179, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	180, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
@@ -16200,7 +16580,7 @@ var file_wire_shard_proto_depIdxs = []int32{
 	90,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
 	91,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
 	96,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	178, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	181, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
 	44,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
 	45,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
 	46,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
@@ -16209,182 +16589,191 @@ var file_wire_shard_proto_depIdxs = []int32{
 	95,  // 93: eggs.wire.Verb.move_charge:type_name -> eggs.wire.MoveCharge
 	78,  // 94: eggs.wire.Verb.settle_erases:type_name -> eggs.wire.SettleErases
 	79,  // 95: eggs.wire.Verb.mark_archived:type_name -> eggs.wire.MarkArchived
-	179, // 96: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
-	10,  // 97: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 98: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 99: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 100: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	35,  // 101: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	66,  // 102: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	64,  // 103: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 104: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	180, // 105: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	181, // 106: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	182, // 107: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 108: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	76,  // 109: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	101, // 110: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	105, // 111: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 112: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	38,  // 113: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	68,  // 114: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
-	28,  // 115: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
-	60,  // 116: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
-	183, // 117: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	184, // 118: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	183, // 119: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 120: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	184, // 121: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	185, // 122: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	186, // 123: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
-	28,  // 124: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
-	98,  // 125: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
-	187, // 126: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
-	28,  // 127: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
-	28,  // 128: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
-	29,  // 129: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
-	29,  // 130: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
-	28,  // 131: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
-	188, // 132: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	43,  // 133: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	43,  // 134: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	43,  // 135: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	43,  // 136: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	51,  // 137: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	189, // 138: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	188, // 139: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	36,  // 140: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	38,  // 141: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	30,  // 142: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
-	30,  // 143: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
-	188, // 144: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	185, // 145: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	71,  // 146: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	71,  // 147: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	190, // 148: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	71,  // 149: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	185, // 150: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	185, // 151: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	190, // 152: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	183, // 153: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	184, // 154: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	184, // 155: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
-	190, // 156: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 157: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	191, // 158: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	192, // 159: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	193, // 160: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	188, // 161: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	98,  // 162: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	192, // 163: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	185, // 164: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	194, // 165: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	192, // 166: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	194, // 167: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	192, // 168: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	190, // 169: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	114, // 170: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	116, // 171: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	118, // 172: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	122, // 173: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	127, // 174: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	130, // 175: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	133, // 176: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	135, // 177: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	161, // 178: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	163, // 179: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	139, // 180: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	142, // 181: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	143, // 182: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	152, // 183: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	120, // 184: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	156, // 185: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	160, // 186: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	195, // 187: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	196, // 188: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	154, // 189: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	137, // 190: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	123, // 191: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	149, // 192: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	151, // 193: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	197, // 194: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	48,  // 195: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	49,  // 196: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	146, // 197: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
-	158, // 198: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
-	169, // 199: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	171, // 200: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	115, // 201: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	117, // 202: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	119, // 203: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	126, // 204: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	129, // 205: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	132, // 206: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	134, // 207: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	136, // 208: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	162, // 209: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	165, // 210: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	140, // 211: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	145, // 212: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	153, // 213: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	121, // 214: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	157, // 215: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	140, // 216: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	181, // 217: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	198, // 218: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	155, // 219: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	138, // 220: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	125, // 221: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	150, // 222: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	199, // 223: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	200, // 224: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	50,  // 225: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	50,  // 226: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	147, // 227: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
-	159, // 228: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
-	173, // 229: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	126, // 230: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	185, // 231: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	173, // 232: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	115, // 233: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	173, // 234: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	115, // 235: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 236: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	201, // 237: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	124, // 238: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	173, // 239: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	202, // 240: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	183, // 241: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	126, // 242: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	128, // 243: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	39,  // 244: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	128, // 245: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
-	185, // 246: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	194, // 247: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	179, // 248: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	131, // 249: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	173, // 250: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	173, // 251: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	141, // 252: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	141, // 253: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	192, // 254: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	144, // 255: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	43,  // 256: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	148, // 257: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
-	153, // 258: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	203, // 259: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 260: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	89,  // 261: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	164, // 262: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 263: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	167, // 264: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	168, // 265: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	171, // 266: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	267, // [267:267] is the sub-list for method output_type
-	267, // [267:267] is the sub-list for method input_type
-	267, // [267:267] is the sub-list for extension type_name
-	267, // [267:267] is the sub-list for extension extendee
-	0,   // [0:267] is the sub-list for field type_name
+	146, // 96: eggs.wire.Verb.report_retained:type_name -> eggs.wire.RetainedSum
+	146, // 97: eggs.wire.Verb.retained_reported:type_name -> eggs.wire.RetainedSum
+	147, // 98: eggs.wire.Verb.count_version:type_name -> eggs.wire.VersionPair
+	182, // 99: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
+	10,  // 100: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 101: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 102: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 103: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	35,  // 104: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	66,  // 105: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	64,  // 106: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 107: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	183, // 108: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	184, // 109: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	185, // 110: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 111: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	76,  // 112: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	101, // 113: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	105, // 114: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 115: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	38,  // 116: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	68,  // 117: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
+	28,  // 118: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
+	60,  // 119: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
+	186, // 120: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	187, // 121: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	186, // 122: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 123: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	187, // 124: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	188, // 125: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	189, // 126: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	28,  // 127: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
+	98,  // 128: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
+	190, // 129: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	28,  // 130: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
+	28,  // 131: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
+	29,  // 132: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
+	29,  // 133: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
+	28,  // 134: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
+	191, // 135: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	43,  // 136: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	43,  // 137: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	43,  // 138: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	43,  // 139: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	51,  // 140: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	192, // 141: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	191, // 142: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	36,  // 143: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	38,  // 144: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	30,  // 145: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
+	30,  // 146: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
+	191, // 147: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	188, // 148: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	71,  // 149: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	71,  // 150: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	193, // 151: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	71,  // 152: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	188, // 153: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	188, // 154: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	193, // 155: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	186, // 156: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	187, // 157: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	187, // 158: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
+	193, // 159: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 160: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	194, // 161: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	195, // 162: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	196, // 163: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	191, // 164: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	98,  // 165: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	195, // 166: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	188, // 167: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	197, // 168: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	195, // 169: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	197, // 170: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	195, // 171: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	193, // 172: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	114, // 173: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	116, // 174: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	118, // 175: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	122, // 176: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	127, // 177: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	130, // 178: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	133, // 179: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	135, // 180: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	164, // 181: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	166, // 182: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	139, // 183: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	142, // 184: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	143, // 185: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	155, // 186: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	120, // 187: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	159, // 188: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	163, // 189: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	198, // 190: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	199, // 191: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	157, // 192: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	137, // 193: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	123, // 194: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	152, // 195: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	154, // 196: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	200, // 197: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	48,  // 198: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	49,  // 199: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	149, // 200: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
+	161, // 201: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
+	148, // 202: eggs.wire.ShardQuery.compare_versions:type_name -> eggs.wire.VersionPairs
+	172, // 203: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	174, // 204: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	115, // 205: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	117, // 206: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	119, // 207: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	126, // 208: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	129, // 209: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	132, // 210: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	134, // 211: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	136, // 212: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	165, // 213: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	168, // 214: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	140, // 215: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	145, // 216: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	156, // 217: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	121, // 218: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	160, // 219: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	140, // 220: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	184, // 221: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	201, // 222: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	158, // 223: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	138, // 224: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	125, // 225: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	153, // 226: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	202, // 227: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	203, // 228: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	50,  // 229: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	50,  // 230: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	150, // 231: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
+	162, // 232: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
+	148, // 233: eggs.wire.ShardAnswer.compare_versions:type_name -> eggs.wire.VersionPairs
+	176, // 234: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	126, // 235: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	188, // 236: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	176, // 237: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	115, // 238: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	176, // 239: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	115, // 240: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 241: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	204, // 242: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	124, // 243: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	176, // 244: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	205, // 245: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	186, // 246: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	126, // 247: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	128, // 248: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	39,  // 249: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	128, // 250: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
+	128, // 251: eggs.wire.TransientFiles.idle:type_name -> eggs.wire.TransientFile
+	188, // 252: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	197, // 253: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	182, // 254: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	131, // 255: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	176, // 256: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	176, // 257: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	141, // 258: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	141, // 259: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	195, // 260: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	144, // 261: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	43,  // 262: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	146, // 263: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
+	147, // 264: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
+	147, // 265: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
+	151, // 266: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	156, // 267: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	206, // 268: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 269: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	89,  // 270: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	167, // 271: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 272: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	170, // 273: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	171, // 274: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	174, // 275: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	276, // [276:276] is the sub-list for method output_type
+	276, // [276:276] is the sub-list for method input_type
+	276, // [276:276] is the sub-list for extension type_name
+	276, // [276:276] is the sub-list for extension extendee
+	0,   // [0:276] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -16479,6 +16868,9 @@ func file_wire_shard_proto_init() {
 		(*Verb_MoveCharge)(nil),
 		(*Verb_SettleErases)(nil),
 		(*Verb_MarkArchived)(nil),
+		(*Verb_ReportRetained)(nil),
+		(*Verb_RetainedReported)(nil),
+		(*Verb_CountVersion)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -16532,6 +16924,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_StatLinks)(nil),
 		(*ShardQuery_ListNameless)(nil),
 		(*ShardQuery_ListLost)(nil),
+		(*ShardQuery_CompareVersions)(nil),
 	}
 	file_wire_shard_proto_msgTypes[111].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
@@ -16562,6 +16955,7 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_StatLinks)(nil),
 		(*ShardAnswer_ListNameless)(nil),
 		(*ShardAnswer_ListLost)(nil),
+		(*ShardAnswer_CompareVersions)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -16569,7 +16963,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   166,
+			NumMessages:   169,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

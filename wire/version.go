@@ -90,6 +90,9 @@ import (
 //	26 2027-01-02  files in use (since 2edb651e). Maintenance covers files under construction, and a checkpoint
 //	               outlasts its archiving: see package raftshard. The coordinator records the newest backups, whose
 //	               versions are not thinned: see packages cdc and gc
+//	27 2027-01-02  users (since 00000000). Directories count their old versions, and any may have the limit stored:
+//	               see packages raftshard and usage. Inodes keep their earlier permissions: see package past.
+//	               A checkpoint names its writer, and is archived when that is silent: see packages raftshard and gc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -103,7 +106,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 26
+const newest = 27
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -179,6 +182,10 @@ const (
 
 	OpenFilesVersion   = 26 // maintenance covers files under construction, and archived checkpoints can be continued
 	BackupTimesVersion = 26 // the coordinator records the times of the newest backups
+
+	RetainedVersion      = 27 // directories count their old versions, and any may have the limit stored
+	EarlierAccessVersion = 27 // inodes keep their earlier permissions
+	SilentWriterVersion  = 27 // a checkpoint names its writer
 )
 
 // oldest is the oldest supported version, that of the first release.

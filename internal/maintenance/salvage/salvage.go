@@ -74,6 +74,9 @@ func Open(replay Replay) (*State, error) {
 		}
 		shards, _ = s.surveyShards()
 	}
+	if err := ReconcileRetained(s); err != nil {
+		return nil, err
+	}
 	s.Edit(eggs.CDCGroup, func(tx statestore.Tx) {
 		cdc.Realign(tx, owners, volumesOf(shards), last)
 		s.Dropped = cdc.RealignSnapshots(tx, epochs[:], owners)

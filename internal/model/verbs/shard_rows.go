@@ -85,6 +85,9 @@ var shardRows = []Verb{
 	{&wire.Verb_UsageReported{}, always, never, noFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_RecountUsage{}, always, never, noFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_MoveCharge{}, since(wire.ChargeVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_ReportRetained{}, since(wire.RetainedVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_RetainedReported{}, since(wire.RetainedVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_CountVersion{}, since(wire.RetainedVersion), never, noFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_ReportStored{}, since(wire.VolumesVersion), never, noFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_GuardVolume{}, since(wire.MirrorsVersion), never, noFields, volumeRoot, noSpace, exempt, allowed},
 

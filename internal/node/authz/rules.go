@@ -20,7 +20,8 @@ var permissions = map[wire.Method]*rule{
 			"shard_stat files_on_disk", // for `eggs status`
 		auth.Client: "test_lock list_registrations get_extents",
 		auth.Operator: "list_transient check_shard list_files list_usage list_narrow list_unsafe " +
-			"list_colocated blocks_on_disk list_stored list_nameless stat_volumes stat_links confinement",
+			"list_colocated blocks_on_disk list_stored list_nameless stat_volumes stat_links compare_versions " +
+			"confinement",
 	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
 		auth.Reader: "dir name after limit holder client spans",
 		auth.Client: "exclusive", // an exclusive lease makes other clients wait
@@ -79,7 +80,8 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
 		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict delete_version " +
 		"set_object_lock begin_link end_link record_search relocate_span make_stub retarget settle_stub " +
-		"report_stored move_charge guard_volume count_link recheck_link scan_links settle_erases mark_archived",
+		"report_stored move_charge guard_volume count_link recheck_link scan_links settle_erases mark_archived " +
+		"report_retained retained_reported count_version",
 }, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
 
 // spanRules leave it to operators to name the disks of a span.

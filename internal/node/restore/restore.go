@@ -274,6 +274,9 @@ func (r *restorer) seed(from io.Reader, gen cdc.Generation) (*Restored, error) {
 	if err == nil && len(out.Faults) == 0 && salvage.HasLinks(s) { // damaged records are left for fsck to report
 		err = salvage.ReconcileLinks(r.ctx, s, spill.New(r.ctx, spill.Config{Path: r.cfg.Data}))
 	}
+	if err == nil && len(out.Faults) == 0 {
+		err = salvage.ReconcileRetained(s)
+	}
 	out.Totals = in.Totals
 	return out, errors.Join(err, s.Close())
 }
