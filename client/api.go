@@ -61,6 +61,9 @@ type Attr struct {
 	Transient bool
 	Removed   bool
 	Usage     eggs.Usage // of a directory: what is in it and below it
+	// Retained is of a directory the bytes of the deleted, replaced and unfinished files in it and below it, without
+	// those that a version shares with its next one. It lags like Usage, and is 0 before protocol 27.
+	Retained int64
 
 	// Of a removed directory: the directory and Time of its last entry; and whether it retains versions by age only.
 	LastOwner eggs.InodeID
@@ -88,6 +91,11 @@ type Attr struct {
 // privateAttr is the part of Attr that only this package reads.
 type privateAttr struct {
 	attrHistory
+	ofDir privateDirAttr
+}
+
+// privateDirAttr is the part of privateAttr that only directories and anchors have.
+type privateDirAttr struct {
 	committedCtime eggs.Time // of a directory whose Ctime includes a pending change; otherwise 0
 	linkDirs       []uint64  // of an anchor: the directories from which its policies and quotas follow
 }

@@ -43,14 +43,17 @@ func attrOf(a *wire.Attr) Attr {
 		Special: fileattr.SpecialOf(a), HardLink: fileattr.LinkOf(a), Linking: a.Linking,
 		Links: max(a.Links, a.Names), Anchor: eggs.InodeID(a.Anchor), Frozen: Freeze(fileattr.FrozenOf(a)),
 		Policies: a.Policies, Transient: a.Transient, Removed: a.Removed,
+		Retained: int64(a.Usage.GetRetained()),
 		Usage: eggs.Usage{
 			Files: int64(a.Usage.GetFiles()), Directories: int64(a.Usage.GetDirectories()),
 			Bytes: int64(a.Usage.GetBytes()),
 		},
 		LastOwner: eggs.InodeID(a.LastOwner), LastTime: eggs.Time(a.LastTime), Released: a.Released,
-		Unfinished:  fileattr.Read[uint64](a, fileattr.Unfinished),
-		VolumeAttr:  VolumeAttr{Volume: eggs.InodeID(a.Volume), Stored: int64(a.Stored), Replica: a.Replica},
-		privateAttr: privateAttr{linkDirs: a.LinkDirs, attrHistory: private.NewAttr(inherit.HistoryOf(a.History))},
+		Unfinished: fileattr.Read[uint64](a, fileattr.Unfinished),
+		VolumeAttr: VolumeAttr{Volume: eggs.InodeID(a.Volume), Stored: int64(a.Stored), Replica: a.Replica},
+		privateAttr: privateAttr{
+			ofDir: privateDirAttr{linkDirs: a.LinkDirs}, attrHistory: private.NewAttr(inherit.HistoryOf(a.History)),
+		},
 	}
 }
 

@@ -55,6 +55,15 @@ func (c *Client) CheckVolumes(ctx context.Context) error {
 	return c.checkProtocol(ctx, wire.VolumesVersion, "uses protocol %d, and volumes need %d")
 }
 
+// checkStoredVersion fails with Kind Version while a node is too old for the limit stored on a directory.
+func (c *Client) checkStoredVersion(ctx context.Context, dir eggs.InodeID) error {
+	if a, err := c.Stat(ctx, dir); err != nil || a.IsVolume() {
+		return err
+	}
+	return c.checkProtocol(ctx, wire.RetainedVersion,
+		"uses protocol %d, and the limit stored needs %d unless the directory is the root of a volume")
+}
+
 // CheckSnapshots fails with Kind Version while a node is too old for named snapshots.
 func (c *Client) CheckSnapshots(ctx context.Context) error {
 	return c.checkProtocol(ctx, wire.SnapshotsVersion, "uses protocol %d, and named snapshots need %d")

@@ -311,7 +311,7 @@ func (o *localChange) endTransaction(r *wire.CdcRequest, reply *wire.CdcReply, e
 		case changed == 0: // an older coordinator
 			return nil
 		case changed > dir.orderTime():
-			dir.Mtime, dir.Ctime, dir.committedCtime = changed, changed, 0
+			dir.Mtime, dir.Ctime, dir.ofDir.committedCtime = changed, changed, 0
 			dir.Links += added * min(dir.Links, 1)
 		default: // they may or may not count it
 			dir.Links = 0

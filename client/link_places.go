@@ -105,7 +105,7 @@ func (c *Client) checkCachedTags(anchor eggs.InodeID) {
 	}
 	a, leased := c.leased.cachedAttr(anchor)
 	own, cached := c.policy.own.Get(anchor)
-	if leased && (!cached || !slices.Equal(own.links, a.linkDirs) || !proto.Equal(own.tags, a.Policies)) {
+	if leased && (!cached || !slices.Equal(own.links, a.ofDir.linkDirs) || !proto.Equal(own.tags, a.Policies)) {
 		c.policy.forget(anchor)
 	}
 }

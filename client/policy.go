@@ -43,7 +43,7 @@ type ownTags struct {
 	volume  eggs.InodeID
 	replica bool         // it is the root of one
 	quota   *quota.Cache // of its quota; nil: it has none
-	links   []uint64     // as Attr.linkDirs
+	links   []uint64     // as Attr.ofDir.linkDirs
 	until   time.Time
 }
 
@@ -51,7 +51,7 @@ type effective struct {
 	p            eggs.Policies
 	defaultSpans bool           // no directory sets p.Span
 	quotas       []*quota.Cache // of all quotas on the way up, nearest first
-	links        []uint64       // as Attr.linkDirs
+	links        []uint64       // as Attr.ofDir.linkDirs
 	volume       eggs.InodeID
 	replica      bool // the volume is one
 	until        time.Time
@@ -163,7 +163,7 @@ func (c *Client) fetchTags(ctx context.Context, dir eggs.InodeID, now time.Time)
 	}
 	o := ownTags{
 		tags: a.Policies, owner: cmp.Or(a.Owner, a.LastOwner), quota: c.quotas.Update(reportOf(&a), linked),
-		volume: a.Volume, replica: a.Replica, links: a.linkDirs, until: now.Add(PolicyKeep),
+		volume: a.Volume, replica: a.Replica, links: a.ofDir.linkDirs, until: now.Add(PolicyKeep),
 	}
 	if a.IsVolume() {
 		o.owner = 0
@@ -230,8 +230,7 @@ func (c *Client) defaults() eggs.Policies {
 
 // SetPolicy replaces the directory's own tags that are present in p. clear names tags that it shall inherit again. A
 // quota without limits ends the quota. Kind Version when a node of the cluster is too old for the tags files,
-// versions or stored. Only the root of a volume has the tag stored. An anchor has tags only while its file has several
-// names: otherwise Kind NotDir.
+// versions or stored. An anchor has tags only while its file has several names: otherwise Kind NotDir.
 func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Policies,
 	clear uint32,
 ) error {
@@ -246,7 +245,7 @@ func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Polici
 		}
 	}
 	if p.GetStored() != nil {
-		if err := c.CheckVolumes(ctx); err != nil {
+		if err := c.checkStoredVersion(ctx, dir); err != nil {
 			return fail("SetPolicy", dir, "", err)
 		}
 	}

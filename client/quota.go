@@ -17,7 +17,7 @@ type Quota struct {
 	MaxFiles int64 // files, symlinks and directories together; 0: no limit
 	Used     eggs.Usage
 
-	// Only the root of a volume has these. See Attr.Stored.
+	// The limit that also counts deleted, replaced and unfinished files. See Attr.Stored.
 	MaxStored int64 // 0: no limit
 	Stored    int64
 }
@@ -29,6 +29,10 @@ func (c *Client) newQuotaCaches() *quota.Caches {
 			a, err := c.direct.stat(ctx, dir)
 			return reportOf(&a), err
 		},
+		Retention: func(ctx context.Context, dir eggs.InodeID) (eggs.SnapshotPolicy, error) {
+			f, err := c.effective(ctx, dir)
+			return f.p.Snapshot, err
+		},
 		Go: func(f func(context.Context)) bool { return c.spawn(func() { f(c.ctx) }) },
 	}, capacity.Of(maxPolicies))
 }
@@ -37,7 +41,7 @@ func reportOf(a *Attr) quota.Report {
 	q := a.Policies.GetQuota()
 	return quota.Report{
 		Dir: a.ID, MaxBytes: int64(q.GetMaxBytes()), MaxFiles: int64(q.GetMaxFiles()), Used: a.Usage,
-		MaxStored: int64(a.Policies.GetStored().GetMaxBytes()), Stored: a.Stored,
+		MaxStored: int64(a.Policies.GetStored().GetMaxBytes()), Stored: a.Stored, IsVolume: a.IsVolume(),
 	}
 }
 
@@ -49,7 +53,8 @@ func (c *Client) Quotas(ctx context.Context, dir eggs.InodeID) ([]Quota, error) 
 	}
 	var all []Quota
 	for _, m := range f.quotas {
-		all = append(all, Quota(m.Report(ctx)))
+		r := m.Report(ctx)
+		all = append(all, Quota{r.Dir, r.MaxBytes, r.MaxFiles, r.Used, r.MaxStored, r.Stored})
 	}
 	return all, nil
 }
@@ -124,11 +129,16 @@ func (c *Client) checkMove(ctx context.Context, from eggs.InodeID, name string, 
 		return false, errMoveBetweenVolumes
 	}
 	fromBelow = slices.ContainsFunc(here.quotas, func(m *quota.Cache) bool { return m.Dir == to })
-	enters := func(m *quota.Cache) bool { return m.Dir != to && !slices.Contains(here.quotas, m) }
-	if !slices.ContainsFunc(there.quotas, enters) {
+	entered := slices.DeleteFunc(slices.Clone(there.quotas), func(m *quota.Cache) bool {
+		return slices.Contains(here.quotas, m)
+	})
+	if !slices.ContainsFunc(entered, func(m *quota.Cache) bool { return m.Dir != to || m.LimitsStored() }) {
 		return fromBelow, nil
 	}
 	e, err := c.direct.lookup(ctx, from, name)
+	if err == nil {
+		err = quota.CheckStored(ctx, entered, usageOf(e.Attr).Bytes+e.Attr.Retained)
+	}
 	if err != nil {
 		return false, err
 	}

@@ -64,7 +64,7 @@ func (p *timeView) attrAt(id eggs.InodeID, a Attr) (then Attr, ok bool) {
 	if a.ID == 0 {
 		a = Attr{ID: id, Mode: 0o755, Mtime: p.at, Atime: p.at, Ctime: p.at}
 	}
-	a.Removed, a.Usage = false, eggs.Usage{} // usage counts what is there now
+	a.Removed, a.Usage, a.Retained = false, eggs.Usage{}, 0 // usage counts what is there now
 	a.LastOwner, a.LastTime, a.Released = 0, 0, false
 	a.Mtime, a.Ctime = min(a.Mtime, p.at), min(a.Ctime, p.at)
 	return a, true

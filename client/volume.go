@@ -30,7 +30,7 @@ func RootOf(c API) eggs.InodeID {
 type VolumeAttr struct {
 	Volume eggs.InodeID // the root of the volume that the inode is in; 0: none
 	// Stored is of a volume's root the bytes that the volume stores, with its deleted and unfinished files, and without
-	// parity. It lags by about 10 s.
+	// parity. It lags by about 10 s. Of another directory with the limit stored, it is Usage.Bytes plus Retained.
 	Stored  int64
 	Replica bool // of a volume's root: only a mirror can change the volume
 }

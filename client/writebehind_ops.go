@@ -69,11 +69,11 @@ func touchTimes(a Attr) *Attr {
 
 // advanceCtime advances the ctime of a directory for a change that the shard has not committed yet.
 func (a *Attr) advanceCtime(now eggs.Time) {
-	a.committedCtime, a.Ctime = a.orderTime(), max(a.Ctime+1, now)
+	a.ofDir.committedCtime, a.Ctime = a.orderTime(), max(a.Ctime+1, now)
 }
 
 // orderTime is the ctime by the shard's clock. The lease cache orders replies about an inode by it.
-func (a *Attr) orderTime() eggs.Time { return cmp.Or(a.committedCtime, a.Ctime) }
+func (a *Attr) orderTime() eggs.Time { return cmp.Or(a.ofDir.committedCtime, a.Ctime) }
 
 // mayDisplace reports whether a change that removes or replaces a file may be deferred, and sets what it must wait for.
 // old is the entry of that name in dir. For unlinked see backlog.Links.Barrier.

@@ -95,6 +95,9 @@ func (w *writer) Archive(ctx context.Context) error {
 	if err == nil {
 		err = w.archive(ctx)
 	}
+	if err == nil {
+		w.charged.file.Archived(w.Size())
+	}
 	return failIn("Archive", w.ID(), w.name, err)
 }
 

@@ -90,7 +90,7 @@ import (
 //	26 2027-01-02  files in use (since 2edb651e). Maintenance covers files under construction, and a checkpoint
 //	               outlasts its archiving: see package raftshard. The coordinator records the newest backups, whose
 //	               versions are not thinned: see packages cdc and gc
-//	27 2027-01-02  users (since 00000000). Directories count their old versions, and any may have the limit stored:
+//	27 2027-01-02  users (since 2f94adf5). Directories count their old versions, and any may have the limit stored:
 //	               see packages raftshard and usage. Inodes keep their earlier permissions: see package past.
 //	               A checkpoint names its writer, and is archived when that is silent: see packages raftshard and gc
 //

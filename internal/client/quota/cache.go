@@ -34,14 +34,17 @@ type Report struct {
 	MaxFiles int64
 	Used     eggs.Usage
 
-	MaxStored int64 // of a volume
+	MaxStored int64
 	Stored    int64
+	IsVolume  bool // then Stored includes files under construction
 }
 
 // Source is the cluster.
 type Source struct {
 	// Fetch asks a directory's shard. Kind NotExist.
 	Fetch func(ctx context.Context, dir eggs.InodeID) (Report, error)
+	// Retention returns a directory's effective policy, for the text of a refusal.
+	Retention func(ctx context.Context, dir eggs.InodeID) (eggs.SnapshotPolicy, error)
 	// Go starts a function, unless the client is closed. Its context ends with the client.
 	Go func(func(context.Context)) bool
 }
@@ -98,7 +101,7 @@ type Cache struct {
 	linked     Usage // by this client, ever
 	reported   Usage // the part of linked that the report includes: what it was when the report was requested
 	open       Usage // of files that are being written
-	stored     storedBase
+	stored     storedCount
 }
 
 func (c *Cache) linkedNow() Usage {

@@ -16,6 +16,8 @@ type File struct {
 	replaces Usage // of the file that has the name, as far as that is known
 	held     Usage // counted as open in quotas
 	checked  int64 // the largest size of this version that the limit stored has admitted
+	shared   int64 // bytes that are stored already: those of its last version, and shared ones
+	added    int64 // its other bytes, which count as open under the limit stored
 }
 
 // Replaced looks up the usage of the file that has the name. It returns known if that fails.
@@ -23,23 +25,23 @@ type Replaced func(known Usage) Usage
 
 // Move counts the file in other quotas, without a check.
 func (f *File) Move(quotas []*Cache) {
-	held := f.held
-	f.hold(Usage{})
+	held, added := f.held, f.added
+	f.hold(Usage{}, 0)
 	f.quotas = quotas
-	f.hold(held)
+	f.hold(held, added)
 }
 
 // Resize counts the file with size bytes, or fails with Kind Quota. It checks nothing unless the file grows.
 func (f *File) Resize(ctx context.Context, size int64, replaced Replaced) error {
 	all := f.growth(size)
 	if size > f.checked && !f.IgnoreStored {
-		if err := CheckStored(ctx, f.quotas, all.Bytes-f.held.Bytes); err != nil {
+		if err := CheckStored(ctx, f.quotas, f.unshared(size)-f.added); err != nil {
 			return err
 		}
 		f.checked = size
 	}
 	if all.Bytes <= f.held.Bytes && all.Files <= f.held.Files {
-		f.hold(all)
+		f.hold(all, f.unshared(size))
 		return nil
 	}
 	return f.resize(ctx, f.quotas, size, replaced)
@@ -58,7 +60,7 @@ func (f *File) resize(ctx context.Context, quotas []*Cache, size int64, replaced
 		return f.growth(size)
 	})
 	if err == nil {
-		f.hold(f.growth(size))
+		f.hold(f.growth(size), f.unshared(size))
 	}
 	return err
 }
@@ -67,32 +69,30 @@ func (f *File) resize(ctx context.Context, quotas []*Cache, size int64, replaced
 // already.
 func (f *File) Share(offset, n int64) {
 	f.checked = max(f.checked, offset+n)
-	for _, c := range f.quotas {
-		c.mu.Lock()
-		c.stored.written += n
-		c.mu.Unlock()
-	}
+	f.shared += n
 }
 
 // Shrink stops counting what is beyond size bytes.
 func (f *File) Shrink(size int64) {
-	f.hold(Usage{min(f.held.Bytes, f.growth(size).Bytes), f.held.Files})
+	f.shared, f.checked = min(f.shared, size), min(f.checked, size)
+	f.hold(Usage{min(f.held.Bytes, f.growth(size).Bytes), f.held.Files}, min(f.added, f.unshared(size)))
 }
 
 // Release stops counting the file.
 func (f *File) Release() {
-	f.hold(Usage{})
+	f.hold(Usage{}, 0)
 	f.checked = 0
 }
 
 // Rebase is Release, after which the file is the next version of one of size bytes.
 func (f *File) Rebase(size int64) {
 	f.Release()
-	f.replaces = Usage{size, 1}
+	f.replaces, f.shared = Usage{size, 1}, size
 }
 
 // Linked is Rebase for a file that has just got its name. Each quota counts it until its next report.
 func (f *File) Linked(size int64) {
+	f.Archived(size)
 	added := Usage{size, 1}.Minus(f.replaces)
 	for _, c := range f.quotas {
 		c.mu.Lock()
@@ -102,16 +102,30 @@ func (f *File) Linked(size int64) {
 	f.held, f.replaces, f.checked = Usage{}, Usage{size, 1}, 0
 }
 
+// Archived keeps a version of size bytes counted under the limit stored, whether or not it has got its name.
+func (f *File) Archived(size int64) {
+	for _, c := range f.quotas {
+		c.mu.Lock()
+		c.stored.open -= f.added
+		c.stored.closed += f.unshared(size)
+		c.mu.Unlock()
+	}
+	f.added, f.shared = 0, size
+}
+
+func (f *File) unshared(size int64) int64 { return max(0, size-f.shared) }
+
 // growth returns what a file of size bytes adds to the usage. One no larger than what it replaces adds nothing.
 func (f *File) growth(size int64) Usage {
 	return Usage{max(0, size-f.replaces.Bytes), max(0, 1-f.replaces.Files)}
 }
 
-func (f *File) hold(all Usage) {
+func (f *File) hold(all Usage, added int64) {
 	for _, c := range f.quotas {
 		c.mu.Lock()
 		c.open = c.open.Plus(all).Minus(f.held)
+		c.stored.open += added - f.added
 		c.mu.Unlock()
 	}
-	f.held = all
+	f.held, f.added = all, added
 }

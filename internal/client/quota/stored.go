@@ -4,56 +4,105 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/model/retention"
 )
 
 // storedLag is how long it can take until a write shows in Report.Stored, which is summed only every few seconds.
 const storedLag = 30 * time.Second
 
-// storedBase is what the client had written at a time by which Report.Stored included nothing later. What it writes
-// from then on is added to the report, and no byte counts twice.
-type storedBase struct {
-	written int64
-	at      time.Time
+// storedCount is what the client has added under a limit stored, in bytes.
+type storedCount struct {
+	closed, open int64 // ever, and in files that are being written
+
+	// The base is a Report.Stored, and what the client had added by then. What it adds later counts on top of that
+	// report, so no byte counts twice.
+	base, addedAtBase int64
+	baseTime          time.Time
 }
 
-// rebaseStored precedes a new report. An unchanged sum is probably the same measurement. mu is held.
+// rebaseStored precedes a new report. An unchanged sum is probably the same measurement. That of a plain directory
+// grows in several steps, as its subdirectories report. mu is held.
 func (c *Cache) rebaseStored(next Report) {
-	if next.Stored != c.report.Stored || time.Since(c.stored.at) > storedLag {
-		c.stored = storedBase{c.linked.Bytes + c.open.Bytes, time.Now()}
+	s := &c.stored
+	remeasured := next.IsVolume && next.Stored != c.report.Stored
+	if remeasured || next.Stored < c.report.Stored || time.Since(s.baseTime) > storedLag {
+		s.base, s.addedAtBase, s.baseTime = next.Stored, s.closed+s.open, time.Now()
 	}
 }
 
-// checkStored fails if the volume is full, or if so many further bytes would exceed its limit.
-func (c *Cache) checkStored(bytes int64) error {
+// admitsStored returns what counts under the limit stored, and whether that leaves room for so many further bytes.
+func (c *Cache) admitsStored(bytes int64) (used int64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	limit := c.report.MaxStored
-	used := c.report.Stored + max(0, c.linked.Bytes+c.open.Bytes-c.stored.written)
-	if limit == 0 || max(bytes, 1) <= limit-used {
-		return nil
+	s, limit, used := c.stored, c.report.MaxStored, c.report.Stored
+	if !c.report.IsVolume {
+		used += s.open
 	}
-	return c.exceeded(fmt.Sprintf("the volume stores %d of %d bytes; its limit stored counts deleted and unfinished "+
-		"files too: see 'eggs du --retained'", used, limit))
+	used = max(used, s.base+s.closed+s.open-s.addedAtBase)
+	return used, limit == 0 || max(bytes, 1) <= limit-used
 }
 
-// CheckStored fails with Kind Quota if a volume cannot store so many further bytes. Replacing a file frees none, since
-// its old version stays until it is collected. It refreshes the report before it fails.
+// storedExceeded returns the refusal of so many further bytes. It says what takes the space, and for how long.
+func (c *Cache) storedExceeded(ctx context.Context, used, bytes int64) error {
+	c.mu.Lock()
+	r, open := c.report, c.stored.open
+	c.mu.Unlock()
+	size := func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
+	what, old := "directory", "deleted, replaced and unfinished files"
+	if r.IsVolume {
+		what, old = "volume", "metadata and "+old
+	}
+	kept := "as its policy snapshot says"
+	if p, err := c.source.Retention(ctx, c.Dir); err == nil {
+		kept = describeRetention(p)
+	}
+	return c.exceeded(fmt.Sprintf("the %s stores %s, and %s more would exceed its limit stored of %s: "+
+		"about %s are %s; it keeps old versions %s", what, size(used), size(max(bytes, 1)), size(r.MaxStored),
+		size(used-open-r.Used.Bytes), old, kept))
+}
+
+func describeRetention(p eggs.SnapshotPolicy) string {
+	if p == retention.UntilDeleted {
+		return "until they are purged"
+	}
+	const day = 24 * time.Hour
+	period := display.Duration(p.KeepFor)
+	if p.KeepFor > 0 && p.KeepFor%day == 0 {
+		period = english.Plural(int(p.KeepFor/day), "day", "")
+	}
+	text := "for " + period + " after their removal or replacement"
+	if p.KeepVersions > 0 {
+		text += fmt.Sprintf(", and the newest %d of each name until they are purged", p.KeepVersions)
+	}
+	return text
+}
+
+// CheckStored fails with Kind Quota if so many further bytes would exceed a limit stored. Replacing a file frees none,
+// since its old version stays until it is collected. It refreshes a report before it fails.
 func CheckStored(ctx context.Context, quotas []*Cache, bytes int64) error {
-	if len(quotas) == 0 {
-		return nil
+	for _, c := range quotas {
+		if c.LimitsStored() && c.beginRefresh() && !c.source.Go(c.refresh) {
+			return errClosed
+		}
+		if _, ok := c.admitsStored(bytes); ok {
+			continue
+		}
+		c.refresh(ctx)
+		if used, ok := c.admitsStored(bytes); !ok {
+			return c.storedExceeded(ctx, used, bytes)
+		}
 	}
-	c := quotas[len(quotas)-1] // nothing above a volume's root applies
-	if c.limitsStored() && c.beginRefresh() && !c.source.Go(c.refresh) {
-		return errClosed
-	}
-	if c.checkStored(bytes) == nil {
-		return nil
-	}
-	c.refresh(ctx)
-	return c.checkStored(bytes)
+	return nil
 }
 
-func (c *Cache) limitsStored() bool {
+// LimitsStored reports whether the directory has the limit stored.
+func (c *Cache) LimitsStored() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.report.MaxStored > 0

@@ -21,6 +21,12 @@
 // After an upgrade to protocol 18 or a restore, the Reporter also has each shard scan its edges for links, one step in
 // a round.
 //
+// # Old versions
+//
+// Retained bytes travel in the same rounds, as one sum for each shard and parent (docs/adr/0080). A version whose file
+// is in another shard than its directory counts once the Reporter has had it compared there with the next one. After
+// an upgrade to protocol 27, the scan for links counts the versions that there are.
+//
 // # Volumes
 //
 // Each shard knows what a volume stores in it (ListStored). An Accountant on the coordinator's leader adds that up and

@@ -177,7 +177,12 @@ func (u *Reporter) reportSizes(ctx context.Context, anchors []*wire.ChangedDir, 
 		}
 		return err
 	})
-	done := slices.DeleteFunc(anchors, func(d *wire.ChangedDir) bool { return failed[d.Id] })
+	var done []stamped
+	for _, d := range anchors {
+		if !failed[d.Id] {
+			done = append(done, usageState(d))
+		}
+	}
 	u.delivered(&shardBatch{reports: done}, now)
 	return cmp.Or(listErr, sendErr)
 }

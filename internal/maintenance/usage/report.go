@@ -47,9 +47,8 @@ type Reporter struct {
 	log *slog.Logger
 
 	mu       sync.Mutex
-	reported map[eggs.InodeID]*reported
-	next     [eggs.Shards]uint64 // where the next listing of a shard begins
-	nextStub [eggs.Shards]uint64 // the same for its links
+	reported map[subject]*reported
+	next     [eggs.Shards]struct{ dir, stub, sum, version uint64 } // where the next listings of a shard begin
 
 	reports, requests atomic.Uint64
 }
@@ -65,7 +64,22 @@ func (u *Reporter) Stats() Stats {
 	return Stats{Reports: u.reports.Load(), Requests: u.requests.Load()}
 }
 
-// reported is what is remembered of a directory that was reported and is still on its shard's list.
+// subject is what a report is about: the usage of a directory, or a shard's sum of retained bytes for one.
+type subject struct {
+	dir, volume uint64
+	shard       uint32
+	isSum       bool
+}
+
+// stamped is a state of a subject.
+type stamped struct {
+	subject
+	stamp int64
+}
+
+func usageState(d *wire.ChangedDir) stamped { return stamped{subject{dir: d.Id}, d.Usage.Stamp} }
+
+// reported is what is remembered of a subject that was reported and is still on its shard's list.
 type reported struct {
 	stamp  int64 // of the state that was reported
 	seen   int64 // of the state at the last poll
@@ -83,7 +97,7 @@ func NewReporter(cfg Config) *Reporter {
 		cfg.Interval = defaultInterval
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Reporter{c: cfg.Client, cfg: cfg, log: cfg.Logger, reported: make(map[eggs.InodeID]*reported)}
+	return &Reporter{c: cfg.Client, cfg: cfg, log: cfg.Logger, reported: make(map[subject]*reported)}
 }
 
 // Run reports round after round until ctx ends.
@@ -98,27 +112,28 @@ func (u *Reporter) Run(ctx context.Context) {
 // shardBatch is the verbs for one shard.
 type shardBatch struct {
 	verbs    []*wire.Verb
-	reports  []*wire.ChangedDir // of those verbs that are reports
-	receipts []eggs.InodeID     // of the others
+	reports  []stamped // of those verbs that are reports
+	receipts []subject // of the others
 }
 
-// Round reports what has changed, once, and returns how many directories and links were on the shards' lists. The
+// Round reports what has changed, once, and returns how many items were on the shards' lists. The
 // error is one of those that kept them from being reported.
 func (u *Reporter) Round(ctx context.Context) (left int, err error) {
-	dirs, links, err := u.changed(ctx)
+	work, links, err := u.changed(ctx)
 	var resized []*wire.ChangedDir
 	now := time.Now()
 	all := make(map[eggs.ShardID]*shardBatch)
-	to := func(dir uint64) *shardBatch {
-		s := eggs.InodeID(dir).Shard()
+	toShard := func(s eggs.ShardID) *shardBatch {
 		if all[s] == nil {
 			all[s] = &shardBatch{}
 		}
 		return all[s]
 	}
+	to := func(dir uint64) *shardBatch { return toShard(eggs.InodeID(dir).Shard()) }
+	slices.SortStableFunc(work.Retained, func(a, b *wire.RetainedSum) int { return cmp.Compare(a.Shard, b.Shard) })
 	u.mu.Lock()
-	for _, d := range dirs {
-		report, receipt := u.due(d, now)
+	for _, d := range work.Dirs {
+		report, receipt := u.due(usageState(d), now)
 		if report && eggs.InodeID(d.Id).IsAnchor() {
 			resized = append(resized, d)
 		} else if report {
@@ -126,28 +141,41 @@ func (u *Reporter) Round(ctx context.Context) (left int, err error) {
 			m.verbs = append(m.verbs, &wire.Verb{Verb: &wire.Verb_ReportUsage{
 				ReportUsage: &wire.ReportUsage{Dir: d.Owner, Child: d.Id, Usage: d.Usage},
 			}})
-			m.reports = append(m.reports, d)
+			m.reports = append(m.reports, usageState(d))
 		}
 		if receipt {
 			m := to(d.Id)
 			m.verbs = append(m.verbs, &wire.Verb{Verb: &wire.Verb_UsageReported{
 				UsageReported: &wire.UsageReported{Dir: d.Id, Stamp: d.Usage.Stamp},
 			}})
-			m.receipts = append(m.receipts, eggs.InodeID(d.Id))
+			m.receipts = append(m.receipts, subject{dir: d.Id})
+		}
+	}
+	for _, sum := range work.Retained {
+		state := stamped{subject{sum.Dir, sum.Volume, sum.Shard, true}, sum.Stamp}
+		if report, receipt := u.due(state, now); report {
+			m := to(sum.Dir)
+			m.verbs = append(m.verbs, &wire.Verb{Verb: &wire.Verb_ReportRetained{ReportRetained: sum}})
+			m.reports = append(m.reports, state)
+		} else if receipt {
+			m := toShard(eggs.ShardID(sum.Shard))
+			m.verbs = append(m.verbs, &wire.Verb{Verb: &wire.Verb_RetainedReported{RetainedReported: sum}})
+			m.receipts = append(m.receipts, state.subject)
 		}
 	}
 	u.forget(now)
 	u.mu.Unlock()
 	err = cmp.Or(u.deliver(ctx, all, now), err)
 	linksLeft, linksErr := u.reportLinks(ctx, links)
-	return len(dirs) + linksLeft, cmp.Or(err, linksErr, u.reportSizes(ctx, resized, now))
+	left = len(work.Dirs) + len(work.Retained) + len(work.Uncompared) + linksLeft
+	return left, cmp.Or(err, linksErr, u.reportSizes(ctx, resized, now), u.compareVersions(ctx, work.Uncompared))
 }
 
-// changed lists directories and links that are to be reported, a page of each shard.
-func (u *Reporter) changed(ctx context.Context) ([]*wire.ChangedDir, unreportedLinks, error) {
+// changed lists what is to be reported, a page of each shard.
+func (u *Reporter) changed(ctx context.Context) (*wire.ChangedDirs, unreportedLinks, error) {
 	var mu sync.Mutex
 	var links unreportedLinks
-	var all []*wire.ChangedDir
+	all := &wire.ChangedDirs{}
 	var group errgroup.Group
 	group.SetLimit(parallelShards)
 	for i := range eggs.Shards {
@@ -156,27 +184,30 @@ func (u *Reporter) changed(ctx context.Context) ([]*wire.ChangedDir, unreportedL
 			continue
 		}
 		group.Go(func() error {
+			next := &u.next[shard]
 			ans, err := u.c.Query(ctx, &wire.ShardQuery{
 				Shard: uint32(shard),
 				Query: &wire.ShardQuery_ListUsage{ListUsage: &wire.ListUsage{
-					After: u.next[shard], AfterStub: u.nextStub[shard], Limit: page,
+					After: next.dir, AfterStub: next.stub, AfterRetained: next.sum, AfterUncompared: next.version,
+					Limit: page,
 				}},
 			})
 			if err != nil {
 				return err
 			}
 			got := ans.GetListUsage()
-			u.next[shard] = 0
+			next.dir = 0
 			if n := len(got.GetDirs()); n > 0 && !got.GetEnd() {
-				u.next[shard] = got.Dirs[n-1].Id
+				next.dir = got.Dirs[n-1].Id
 			}
-			u.nextStub[shard] = 0
-			if len(got.GetLinks()) == page {
-				u.nextStub[shard] = got.Links[page-1].Stub
-			}
+			next.stub = lastOfFull(got.GetLinks()).GetStub()
+			next.sum = lastOfFull(got.GetRetained()).GetDir()
+			next.version = lastOfFull(got.GetUncompared()).GetFile()
 			mu.Lock()
 			defer mu.Unlock()
-			all = append(all, got.GetDirs()...)
+			all.Dirs = append(all.Dirs, got.GetDirs()...)
+			all.Retained = append(all.Retained, got.GetRetained()...)
+			all.Uncompared = append(all.Uncompared, got.GetUncompared()...)
 			links.listed = append(links.listed, got.GetLinks()...)
 			if got.GetScan() {
 				links.unscanned = append(links.unscanned, shard)
@@ -188,16 +219,24 @@ func (u *Reporter) changed(ctx context.Context) ([]*wire.ChangedDir, unreportedL
 	return all, links, err
 }
 
-// due says what to do about a directory on its shard's list. One that changes in every round is reported less and less
+// lastOfFull returns the last item of a full page, or nil.
+func lastOfFull[T any](items []*T) *T {
+	if len(items) < page {
+		return nil
+	}
+	return items[len(items)-1]
+}
+
+// due says what to do about a subject on its shard's list. One that changes in every round is reported less and less
 // often, but at once when it has not changed since the last round. u.mu is held.
-func (u *Reporter) due(d *wire.ChangedDir, now time.Time) (report, receipt bool) {
-	r := u.reported[eggs.InodeID(d.Id)]
+func (u *Reporter) due(s stamped, now time.Time) (report, receipt bool) {
+	r := u.reported[s.subject]
 	if r == nil {
 		return true, false
 	}
-	idle := r.seen == d.Usage.Stamp
-	r.seen, r.looked = d.Usage.Stamp, now
-	if r.stamp == d.Usage.Stamp {
+	idle := r.seen == s.stamp
+	r.seen, r.looked = s.stamp, now
+	if r.stamp == s.stamp {
 		return false, true
 	}
 	return idle || now.Sub(r.at) >= r.pause, false
@@ -205,7 +244,7 @@ func (u *Reporter) due(d *wire.ChangedDir, now time.Time) (report, receipt bool)
 
 // forget drops what has been on no list for long. u.mu is held.
 func (u *Reporter) forget(now time.Time) {
-	maps.DeleteFunc(u.reported, func(_ eggs.InodeID, r *reported) bool { return now.Sub(r.looked) > forgetAfter })
+	maps.DeleteFunc(u.reported, func(_ subject, r *reported) bool { return now.Sub(r.looked) > forgetAfter })
 }
 
 // deliver sends each shard its batch.
@@ -236,14 +275,13 @@ func (u *Reporter) delivered(m *shardBatch, now time.Time) {
 	for _, id := range m.receipts {
 		delete(u.reported, id)
 	}
-	for _, d := range m.reports {
-		id := eggs.InodeID(d.Id)
-		r := u.reported[id]
+	for _, s := range m.reports {
+		r := u.reported[s.subject]
 		if r == nil {
 			r = &reported{}
-			u.reported[id] = r
+			u.reported[s.subject] = r
 		}
-		r.stamp, r.seen, r.at, r.looked = d.Usage.Stamp, d.Usage.Stamp, now, now
+		r.stamp, r.seen, r.at, r.looked = s.stamp, s.stamp, now, now
 		r.pause = min(max(2*r.pause, u.cfg.Interval), maxPauseFactor*u.cfg.Interval)
 	}
 }

@@ -84,12 +84,16 @@ func TestUsage(t *testing.T) {
 	if u := counted(t, c, eggs.Root); u.Files < 10 || u.Directories < 5 {
 		t.Errorf("%+v is left: nothing is shown", u)
 	}
+	if countedRetained(t, c, eggs.Root) == 0 {
+		t.Error("no old version is left: nothing is shown")
+	}
 	memcluster.Check(t, c)
 	memcluster.Empty(t, c, eggs.Root)
 	reportAll(t, c)
 	if u := counted(t, c, eggs.Root); u != (eggs.Usage{}) {
 		t.Errorf("an empty tree has %+v", u)
 	}
+	countedRetained(t, c, eggs.Root)
 	memcluster.Check(t, c)
 }
 

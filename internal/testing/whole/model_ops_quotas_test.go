@@ -32,9 +32,22 @@ func (m *model) setQuota() {
 	}
 	m.note("%s may have %d bytes", dir, limit)
 	m.touched = []string{}
+	m.meetStoredLimit(dir)
 	m.must(m.client.SetPolicy(m.ctx, m.dirs[dir], &wire.Policies{Quota: &wire.QuotaPolicy{MaxBytes: uint64(limit)}}, 0))
 	m.quotas[dir] = limit
 	time.Sleep(client.PolicyKeep)
+}
+
+// meetStoredLimit has a limit stored refuse a symlink that exceeds it by a byte or more, and lifts the limit.
+func (m *model) meetStoredLimit(dir string) {
+	set := func(limit int64) {
+		m.must(m.client.SetPolicy(m.ctx, m.dirs[dir], &wire.Policies{Stored: &wire.StoredPolicy{MaxBytes: uint64(limit)}}, 0))
+	}
+	set(m.usage(dir) + 1)
+	if _, err := m.client.Symlink(m.ctx, m.dirs[dir], "beyond", "xx", client.CreateOptions{}); !errors.Is(err, eggs.Quota) {
+		m.failf("a symlink beyond the limit stored of %s: %v", dir, err)
+	}
+	set(0)
 }
 
 // admitted reports whether an operation that gives a name a file with so many further bytes has succeeded. It must fail
@@ -60,6 +73,30 @@ func (m *model) checkUsage() {
 		a, err := m.client.Stat(m.ctx, m.dirs[dir])
 		if m.must(err); a.Usage.Bytes != m.usage(dir) {
 			m.failf("%s counts %d bytes, and has %d", dir, a.Usage.Bytes, m.usage(dir))
+		}
+		m.checkRetained(dir)
+	}
+}
+
+// checkRetained waits until a directory counts at least its old versions that share nothing, and at most all that
+// the model has.
+func (m *model) checkRetained(dir string) {
+	var least, most int64
+	for _, v := range m.all(func(v version) bool { return !v.current }) {
+		relatives := m.all(func(o version) bool { return o.family == v.family || o.path == v.path })
+		if v.within(dir) && v.anchor == 0 && len(relatives) == 1 {
+			least += int64(len(v.data))
+		}
+		most += int64(len(v.data))
+	}
+	for start := time.Now(); ; time.Sleep(time.Second) {
+		a, err := m.client.Stat(m.ctx, m.dirs[dir])
+		m.must(err)
+		if least <= a.Retained && a.Retained <= most {
+			return
+		}
+		if time.Since(start) > time.Minute {
+			m.failf("%s counts %d retained bytes, and has %d to %d", dir, a.Retained, least, most)
 		}
 	}
 }
