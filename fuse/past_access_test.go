@@ -26,6 +26,7 @@ func TestPastPermissions(t *testing.T) {
 	needs.Root(t)
 	needs.Programs(t, "setpriv", "setfacl")
 	const save, secret = "echo old > f; ", "mkdir -m 700 d; echo old > d/f; "
+	const project = "mkdir -m 750 d; chgrp 9 d; mkdir d/e; echo old > d/e/f; "
 	cases := []struct {
 		says, before, after string
 		then, now           string // f's directory, relative to the case's
@@ -45,7 +46,16 @@ func TestPastPermissions(t *testing.T) {
 		{"its directory was removed", "mkdir d; echo old > d/f", "rm -r d", "d", "-", true},
 		{"the group may read it", save + "chgrp 9 f; chmod 640 f", "echo new > f", "", "", true},
 		{"an ACL lets the user read it", save + "chmod 600 f; setfacl -m u:2:r f", "echo new > f", "", "", true},
+		{"a member was added", project, "setfacl -m u:3:rx d; rm d/e/f", "d/e", "d/e", true},
+		{"a member was removed", project + "setfacl -m u:3:rx d", "setfacl -x u:3 d", "d/e", "d/e", true},
+		{"members came and went", project, "for u in 3 4 5; do setfacl -Rm u:$u:rX d; done; setfacl -Rx u:4 d; rm -r d", "d/e", "-", true},
+		{"the user left and came back", secret + "setfacl -m u:2:rx d", "setfacl -x u:2 d; setfacl -m u:2:rx d", "d", "d", true},
 
+		{"the user was removed", secret + "setfacl -m u:2:rx d", "setfacl -x u:2 d", "d", "-", false},
+		{"the user was added before others", secret, "for u in 2 3 4; do setfacl -m u:$u:rx d; done", "d", "d", false},
+		{"the user was away then", secret + "setfacl -m u:2:rx d; setfacl -x u:2 d", "setfacl -m u:2:rx d", "d", "d", false},
+		{"it was private for a while", project + "chmod 700 d", "chmod 750 d", "d/e", "d/e", false},
+		{"it got members and left a private one", "mkdir -m 700 p; mkdir p/d; echo old > p/d/f", "setfacl -m u:3:rx p/d; mv p/d d; setfacl -m u:4:rx d", "p/d", "d", false},
 		{"its directory was opened", secret, "rm d/f; chmod 755 d", "d", "d", false},
 		{"its directory got an ACL", secret, "rm d/f; setfacl -m u:2:rx d", "d", "d", false},
 		{"its directory got the group", secret + "chmod 750 d", "rm d/f; chgrp 9 d", "d", "d", false},
@@ -115,7 +125,7 @@ func openToAll(t *testing.T, dirs ...string) {
 // own files.
 func TestPastNames(t *testing.T) {
 	needs.Root(t)
-	needs.Programs(t, "setpriv", "getfattr")
+	needs.Programs(t, "setpriv", "getfattr", "setfacl")
 	r := newTestMount(t)
 	openToAll(t, r.dir)
 	r.sh("mkdir -m 700 d; chown 1 d; ln -s secret d/l; echo mine > d/f; chown 2 d/f; touch x; setfattr -n user.a -v b x; chmod 600 x")
@@ -123,6 +133,9 @@ func TestPastNames(t *testing.T) {
 	r.sh("rm d/l d/f; chmod 755 d x")
 	if got := r.sh(pastScript + "as 1 'ls " + past + "; readlink " + past + "/l'; as 2 'cat " + past + "/f'"); got != "f\nl\nsecret\nmine\n" {
 		t.Errorf("the owners see %q", got)
+	}
+	if got := r.sh(pastScript + "setfacl -m u:3:rx .; sleep 1.1; as 2 'ls " + strings.TrimPrefix(past, "d/") + "'"); got != "d\nx\n" {
+		t.Errorf("after a member was added, another one lists %q", got)
 	}
 	for _, command := range []string{
 		"ls " + past, "readlink -v " + past + "/l", "stat " + past + "/l", "stat " + past + "/absent",

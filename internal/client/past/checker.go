@@ -19,7 +19,7 @@ import (
 const (
 	// dirCacheTime is how long the permissions of a directory are reused. It is the kernel's default for the live tree.
 	dirCacheTime = time.Second
-	maxPastDirs  = 4096 // directories whose permissions are cached; about 300 bytes each
+	maxPastDirs  = 4096 // directories whose permissions are cached; about 300 bytes each, with earlier ones up to 30 KB
 	maxDepth     = 2048 // of a path; concurrent moves can leave a cycle among cached parents
 )
 
@@ -44,7 +44,8 @@ type inode struct {
 	parent   eggs.InodeID // of a directory, also if it is removed
 	anchor   eggs.InodeID // of a file with hard links
 	changed  eggs.Time    // until then it may have allowed less
-	linkDirs []uint64     // of an anchor
+	earlier  []*wire.EarlierAccess
+	linkDirs []uint64 // of an anchor
 }
 
 type cachedDir struct {
@@ -71,14 +72,15 @@ func (at Place) denied(reason string) error {
 	return &eggs.Error{Op: "fuse.checkPast", Inode: at.Dir, Name: at.Name, Kind: eggs.Permission, Err: cause}
 }
 
-const widened = "permissions have been extended since that time, or a directory has moved"
+const widened = "the user had no access at that time, its permissions are no longer known, or a directory has moved"
 
 // CheckLookup follows a lookup that has found an inode of an owner, or the inode 0. It returns for how long the kernel
 // may cache the name at most, which then serves every user.
 func (p *Checker) CheckLookup(
 	ctx context.Context, u acl.Credentials, at Place, found eggs.InodeID, owner uint32,
 ) (time.Duration, error) {
-	path, unchanged, err := p.path(ctx, at)
+	path, known, err := p.path(ctx, at)
+	unchanged := known && !slices.ContainsFunc(path, func(d *inode) bool { return d.changed > at.At })
 	switch {
 	case err != nil:
 		return 0, err
@@ -86,6 +88,8 @@ func (p *Checker) CheckLookup(
 		return dirCacheTime, nil
 	case unchanged:
 		return math.MaxInt64, nil
+	case known && p.checkSearch(u, at, path) == nil:
+		return 0, nil
 	}
 	mayList := u.UID == 0 || len(path) > 0 && path[0].uid == u.UID
 	mayOpen := found != 0 && (owner == u.UID || found.IsDir()) // a directory may lead to the user's own files
@@ -103,11 +107,11 @@ func (p *Checker) CheckList(ctx context.Context, u acl.Credentials, at Place) er
 	if u.UID == 0 {
 		return nil
 	}
-	path, unchanged, err := p.path(ctx, at)
+	path, known, err := p.path(ctx, at)
 	switch {
 	case err != nil || len(path) == 0 || path[0].uid == u.UID:
 		return err
-	case !unchanged:
+	case !known || p.deniedThen(u, path[0], at.At, acl.Read):
 		return at.denied(widened)
 	case !p.permits(u, path[0], acl.Read):
 		return at.denied("the user may not read the directory now")
@@ -129,11 +133,11 @@ func (p *Checker) CheckOpen(ctx context.Context, u acl.Credentials, at Place, id
 	case version.uid == u.UID:
 		return nil
 	}
-	path, unchanged, err := p.path(ctx, at)
+	path, known, err := p.path(ctx, at)
 	if err != nil {
 		return err
 	}
-	if !unchanged || version.changed > at.At {
+	if !known || p.deniedThen(u, version, at.At, want) {
 		return at.denied(widened)
 	}
 	if err := p.checkSearch(u, at, path); err != nil {
@@ -148,26 +152,30 @@ func (p *Checker) CheckOpen(ctx context.Context, u acl.Credentials, at Place, id
 	return err
 }
 
-// checkSearch repeats the kernel's check of directories, which it has cached for up to a minute.
+// checkSearch repeats the kernel's check of directories, which it has cached for up to a minute, and adds that of
+// the past time.
 func (p *Checker) checkSearch(u acl.Credentials, at Place, dirs []*inode) error {
 	for _, d := range dirs {
 		if !p.permits(u, d, acl.Execute) {
 			return at.denied("the user may not search a directory above it now")
 		}
+		if p.deniedThen(u, d, at.At, acl.Execute) {
+			return at.denied(widened)
+		}
 	}
 	return nil
 }
 
-// path returns a place's directory and those above it. unchanged: these were its path at that time, and none allowed
-// less then. The path of a directory that has been collected is empty.
-func (p *Checker) path(ctx context.Context, at Place) (path []*inode, unchanged bool, err error) {
+// path returns a place's directory and those above it. known: these were its path at that time, and their permissions
+// of then are known. The path of a directory that has been collected is empty.
+func (p *Checker) path(ctx context.Context, at Place) (path []*inode, known bool, err error) {
 	for id := at.Dir; len(path) < maxDepth; {
 		d, err := p.dir(ctx, id)
 		if d == nil {
 			return path, err == nil && len(path) == 0, err
 		}
 		path = append(path, d)
-		if d.changed > at.At {
+		if d.asOf(at.At) == nil {
 			break
 		}
 		if id == p.root || d.parent == 0 {
@@ -192,8 +200,9 @@ func (p *Checker) dir(ctx context.Context, id eggs.InodeID) (*inode, error) {
 
 // stat returns an inode, or nil if it has been collected. The stub of a hard link stands for the current version.
 func (p *Checker) stat(ctx context.Context, id eggs.InodeID) (*inode, error) {
+	stat := &wire.Stat{Ids: []uint64{uint64(id)}, EarlierAccess: true}
 	answer, err := p.client.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(id.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(id)}}},
+		Shard: uint32(id.Shard()), Query: &wire.ShardQuery_Stat{Stat: stat},
 	})
 	if found := answer.GetStat().GetAttrs(); err == nil && len(found) == 1 {
 		return inodeOf(found[0]), nil
@@ -209,7 +218,7 @@ func inodeOf(a *wire.Attr) *inode {
 	return &inode{
 		Grants: acl.Grants{Mode: l.Mode(a.Mode), GID: a.Gid, ACL: l}, id: eggs.InodeID(a.Id), uid: a.Uid,
 		parent: eggs.InodeID(cmp.Or(a.Owner, a.LastOwner)), anchor: eggs.InodeID(a.Anchor),
-		changed: eggs.Time(cmp.Or(a.AccessChanged, a.Ctime)), linkDirs: a.LinkDirs,
+		changed: eggs.Time(cmp.Or(a.AccessChanged, a.Ctime)), earlier: a.EarlierAccess, linkDirs: a.LinkDirs,
 	}
 }
 
@@ -219,4 +228,24 @@ func (p *Checker) permits(u acl.Credentials, to *inode, want uint32) bool {
 		g = g.WithoutACL()
 	}
 	return g.Permits(to.uid, u, want)
+}
+
+// asOf returns permissions that allow no more than the inode did at a time, or nil if none are known.
+func (n *inode) asOf(t eggs.Time) *inode {
+	if n.changed <= t {
+		return n
+	}
+	for _, e := range slices.Backward(n.earlier) {
+		if eggs.Time(e.Since) <= t {
+			l, _ := acl.Parse(e.Acl) // it was validated when it was set
+			return &inode{Grants: acl.Grants{Mode: l.Mode(e.Mode), GID: e.Gid, ACL: l}, uid: e.Uid}
+		}
+	}
+	return nil
+}
+
+// deniedThen reports whether an inode whose permissions have changed since a time may have denied an access then.
+func (p *Checker) deniedThen(u acl.Credentials, n *inode, t eggs.Time, want uint32) bool {
+	then := n.asOf(t)
+	return then != n && (then == nil || !p.permits(u, then, want))
 }

@@ -160,7 +160,7 @@ func (p *Checker) checkLinks(ctx context.Context, u acl.Credentials, at Place, a
 		if path, _, err = p.path(ctx, Place{At: math.MaxInt64, Dir: eggs.InodeID(dir)}); err != nil {
 			return err
 		}
-		if err = p.checkSearch(u, at, path); err == nil {
+		if err = p.checkSearch(u, Place{math.MaxInt64, at.Dir, at.Name}, path); err == nil {
 			break
 		}
 	}

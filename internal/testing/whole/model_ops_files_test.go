@@ -156,7 +156,7 @@ func (m *model) rename() {
 // storedAttr returns the attributes of an inode as its shard gives them.
 func (m *model) storedAttr(id eggs.InodeID) *wire.Attr {
 	answer, err := m.client.Query(m.ctx, &wire.ShardQuery{
-		Shard: uint32(id.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(id)}}},
+		Shard: uint32(id.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(id)}, EarlierAccess: true}},
 	})
 	m.must(err)
 	return answer.GetStat().Attrs[0]
@@ -225,6 +225,9 @@ func (m *model) changeAttributes() {
 	chowned := after.Uid != before.Uid || after.Gid != before.Gid
 	if (accessChanged(after) > accessChanged(before)) != chowned {
 		m.failf("only a new owner must hide the past: %v became %v", before, after)
+	}
+	if n := len(after.EarlierAccess); chowned && (n == 0 || after.EarlierAccess[n-1].Uid != before.Uid) {
+		m.failf("the last owner is forgotten: %v became %v", before, after)
 	}
 }
 
