@@ -83,6 +83,10 @@ func (p privateMethods) ArchiveAbandoned(ctx context.Context, f *wire.TransientF
 	if c.o.Key == nil || c.o.Key.Holder().Role != auth.Operator {
 		return false, nil
 	}
+	early := eggs.Time(f.Deadline) > now
+	if early && dir.IsAnchor() && dir.Shard() != id.Shard() { // markArchived would discard it
+		return false, nil
+	}
 	var retention eggs.SnapshotPolicy
 	var version eggs.InodeID
 	e, err := c.effective(ctx, dir)
@@ -94,6 +98,9 @@ func (p privateMethods) ArchiveAbandoned(ctx context.Context, f *wire.TransientF
 	switch eggs.KindOf(err) {
 	case eggs.NotExist, eggs.NotDir, eggs.IsDir, eggs.Invalid, eggs.ReadOnly, eggs.Permission:
 		waits, err = true, nil
+	}
+	if early && (version == 0 || version.Shard() != id.Shard()) { // too early to discard it
+		return false, failIn("Archive", dir, f.Name, err)
 	}
 	if waits && retention.Until(eggs.Time(f.Deadline)) > now {
 		return false, nil

@@ -26,11 +26,46 @@ func (g *Collector) archiveAbandoned(ctx context.Context, shard eggs.ShardID, fi
 		if f.Deadline > reply.Time {
 			continue
 		}
-		done, failed := private.MaintenanceOf(c).ArchiveAbandoned(ctx, f, eggs.Time(reply.Time))
-		if !done {
-			g.left.Wait(eggs.InodeID(f.Id), revisitEvery)
+		err = errors.Join(err, g.archive(ctx, c, f, eggs.Time(reply.Time)))
+	}
+	return err
+}
+
+// silentSeconds is after how long without a heartbeat a writer's checkpoints are archived. With less, each short outage
+// of a network would leave unfinished versions.
+const silentSeconds = 120
+
+// archiveIdle archives checkpoints ahead of their deadline, if their writers are silent or evicted. It evicts nobody.
+func (g *Collector) archiveIdle(ctx context.Context, listed *wire.TransientFiles) (err error) {
+	c, canArchive := g.c.(private.Client)
+	silent := map[[2]uint64]bool{} // by directory and writer
+	for _, f := range listed.GetIdle() {
+		if !canArchive || g.left.Pauses(eggs.InodeID(f.Id)) {
+			continue
 		}
-		err = errors.Join(err, failed)
+		writer := [2]uint64{f.Dir, f.Writer}
+		if _, asked := silent[writer]; !asked {
+			silent[writer] = g.hasSilentWriter(ctx, f)
+		}
+		if silent[writer] {
+			err = errors.Join(err, g.archive(ctx, c, f, eggs.Time(listed.Now)))
+		}
+	}
+	return err
+}
+
+// hasSilentWriter reports false if the shard of the file's directory does not answer. The next round asks again.
+func (g *Collector) hasSilentWriter(ctx context.Context, f *wire.TransientFile) bool {
+	list := &wire.ShardQuery_ListRegistrations{ListRegistrations: &wire.ListRegistrations{Dir: f.Dir, Client: f.Writer}}
+	ans, err := g.c.Query(ctx, &wire.ShardQuery{Shard: uint32(eggs.InodeID(f.Dir).Shard()), Query: list})
+	found := ans.GetListRegistrations().GetRegistrations()
+	return err == nil && (len(found) == 0 || found[0].SilentSeconds >= silentSeconds)
+}
+
+func (g *Collector) archive(ctx context.Context, c private.Client, f *wire.TransientFile, now eggs.Time) error {
+	done, err := private.MaintenanceOf(c).ArchiveAbandoned(ctx, f, now)
+	if !done {
+		g.left.Wait(eggs.InodeID(f.Id), revisitEvery)
 	}
 	return err
 }

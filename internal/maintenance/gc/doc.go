@@ -29,7 +29,8 @@
 //	                            something that was deleted when it was
 //	a file without a name       when its deadline is past: at once if it lost its last version,
 //	                            2 h after the last change if it was never finished. A mount's checkpoint first
-//	                            becomes an unfinished version, and goes with that (abandoned.go)
+//	                            becomes an unfinished version, after 2 minutes if the mount is silent, and goes
+//	                            with that (abandoned.go)
 //	a block lease               2 minutes after it was given; its unused blocks become a file without a name
 //
 // A removed directory inherits its policy from the directory that had it last, removed or not. No newer versions appear

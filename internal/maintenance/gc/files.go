@@ -50,6 +50,7 @@ func (g *Collector) transients(
 			continue // they are due now
 		}
 		t.check(g.archiveAbandoned(ctx, shard, got.GetAbandoned()))
+		t.check(g.archiveIdle(ctx, got))
 		g.settleDeferred(ctx, shard, got.GetDeferredDisks(), t)
 		var small, large []eggs.InodeID
 		for _, f := range got.GetFiles() {

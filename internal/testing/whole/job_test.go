@@ -202,6 +202,8 @@ func (j *job) loseNetwork() {
 	j.write(j.stream, len(j.stream.data), 100)
 	j.write(j.table, 0, 100)
 	set(memnet.Path{Cut: true})
+	time.Sleep(130 * time.Second) // its checkpoints are archived early
+	j.collect()
 	j.skipClocks(5 * time.Hour)
 	j.collect()
 	j.Net.Down(j.mount.name)
