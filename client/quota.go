@@ -29,10 +29,6 @@ func (c *Client) newQuotaCaches() *quota.Caches {
 			a, err := c.direct.stat(ctx, dir)
 			return reportOf(&a), err
 		},
-		Retention: func(ctx context.Context, dir eggs.InodeID) (eggs.SnapshotPolicy, error) {
-			f, err := c.effective(ctx, dir)
-			return f.p.Snapshot, err
-		},
 		Go: func(f func(context.Context)) bool { return c.spawn(func() { f(c.ctx) }) },
 	}, capacity.Of(maxPolicies))
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // showQuotas has df(1) show the size and usage of the quota that leaves the least, instead of those of the cluster. The
-// available space is also limited by the cluster's. A volume's limit stored counts as a quota.
+// available space is also limited by the cluster's. The limit stored counts as a quota.
 func showQuotas(out *gofuse.StatfsOut, quotas []client.Quota) {
 	least := uint64(math.MaxUint64)
 	show := func(limit, used int64) {

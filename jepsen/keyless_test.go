@@ -111,6 +111,7 @@ func TestUsersWithoutKey(t *testing.T) {
 		{"json", sameJSONWithKey},
 		{"undelete", undeleteWithoutKey},
 		{"names", oddNames},
+		{"stored", checkpointsFillHome},
 		{"page", publicPage},
 		{"option", noUserPolicy},
 		{"outage", statusInOutage},
@@ -229,6 +230,17 @@ func oddNames(l login) {
 	if strings.ContainsAny(out, "\x1b\r") || strings.Contains(out, "\xff") {
 		l.t.Errorf("printed %q", out)
 	}
+}
+
+// checkpointsFillHome has the proportions of the installation guide.
+func checkpointsFillHome(l login) {
+	run(l.t, l.c, "policy", "set", l.path, "quota=10MiB", "stored=30MiB", "snapshot=7d")
+	l.ok(owner, "mkdir run; for i in {1..100}; do dd if=/dev/zero of=run/ckpt bs=1M count=8 status=none || :; done",
+		"quota exceeded")
+	l.home(l.t, "/neighbour").ok(member, "head -c 8M /dev/zero >f")
+	l.await(`eggs du -s | grep -E ' (1[6-9]|2[0-9]|30) MiB +\.$'`)
+	l.ok(owner, "eggs df", `DELETED.*\n.* \d\d MiB +quota of`)
+	l.ok(owner, "eggs status", `of 30 MiB stored`, `run/ckpt: up to \d\d MiB in \d+ old versions, which expire from 2`)
 }
 
 func publicPage(l login) {

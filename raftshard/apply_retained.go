@@ -11,7 +11,7 @@ import (
 )
 
 // A snapshot edge that owns a file counts in its directory, without the bytes that the name's next version shares
-// (docs/adr/0080). apply_retained_sums.go passes the totals upwards.
+// (docs/adr/0077). apply_retained_sums.go passes the totals upwards.
 
 const (
 	// versionsPerScan bounds the snapshot edges that one ScanLinks counts. Each costs up to five reads and a write.

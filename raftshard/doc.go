@@ -168,7 +168,7 @@
 // directories that changed since their last report. UsageReported removes them from it. Each report has a stamp, the
 // time of the last change in the subdirectory's own group, so that late and repeated reports do no harm.
 //
-// Since version 27 a directory also counts its old versions (apply_retained.go, docs/adr/0080). Each shard sums them by
+// Since version 27 a directory also counts its old versions (apply_retained.go, docs/adr/0077). Each shard sums them by
 // the parents of its directories, and lists the sums that have changed (apply_retained_sums.go).
 //
 // # Safety

@@ -24,6 +24,7 @@ type dfReport struct {
 type dfLine struct {
 	pathField
 	Used      int64      `json:"used_bytes"`
+	Deleted   int64      `json:"deleted_bytes"` // as in duLine
 	Available int64      `json:"available_bytes"`
 	Expansion float64    `json:"expansion"`       // bytes on disks for one byte of a large file
 	Quota     *quotaLine `json:"quota,omitempty"` // if it leaves less than the disks do
@@ -35,7 +36,8 @@ func dfCommand(o *options) *cobra.Command {
 		Long: `df shows for each directory (default /) the size of the files in it and below it, and how much
 more can be written to it. Both are bytes of file content. The available space follows from the
 directory's layout for large files and the free space of the writable disks, or from a quota
-if that leaves less. For a file, df shows its directory.
+if that leaves less. For a file, df shows its directory. DELETED has the deleted, replaced
+and unfinished files that are retained, which count only against the limit stored.
 
 The last line shows the raw space of the disks. Their used space includes parity, snapshots,
 the reserve, and other data on the same file systems. Disks that share a file system divide
@@ -94,7 +96,7 @@ func df(ctx context.Context, c *client.Client, p string) (dfLine, error) {
 func dfLineOf(p string, used mountctl.Usage, space client.StatFS, quotas []quotaLine) dfLine {
 	line := dfLine{
 		pathField: fieldOf(p), Used: used.Bytes, Available: int64(float64(space.Free) / space.Expansion),
-		Expansion: space.Expansion,
+		Expansion: space.Expansion, Deleted: used.Retained,
 	}
 	for _, q := range quotas {
 		left := line.Available
@@ -115,14 +117,14 @@ func dfLineOf(p string, used mountctl.Usage, space client.StatFS, quotas []quota
 }
 
 func (r dfReport) print(out io.Writer) error {
-	w := newTable(out, "USED\tAVAILABLE\tLIMITED BY\tPATH")
+	w := newTable(out, "USED\tAVAILABLE\tDELETED\tLIMITED BY\tPATH")
 	for _, l := range r.Paths {
 		limit := fmt.Sprintf("disks (%.3gx with parity)", l.Expansion)
 		if l.Quota != nil {
 			limit = "quota of " + quoted(l.Quota.Path)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(max(l.Used, 0))),
-			humanize.IBytes(uint64(l.Available)), limit, printed(l.Path))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(max(l.Used, 0))),
+			humanize.IBytes(uint64(l.Available)), humanize.IBytes(uint64(l.Deleted)), limit, printed(l.Path))
 	}
 	d := r.Disks
 	fmt.Fprintf(w, "\n%s: %s used, %s free of %s\n", display.Count(d.Count, "disk"), humanize.IBytes(d.Capacity-d.Free),

@@ -29,6 +29,7 @@ func (u *usageLine) String() string {
 type duLine struct {
 	pathField
 	usageLine
+	Deleted int64 `json:"deleted_bytes"` // also replaced and unfinished
 }
 
 func fileUsage(p string, size int64) duLine {
@@ -36,7 +37,7 @@ func fileUsage(p string, size int64) duLine {
 }
 
 func dirUsage(p string, u mountctl.Usage) duLine {
-	return duLine{fieldOf(p), usageLine{u.Bytes, u.Files, u.Directories}}
+	return duLine{fieldOf(p), usageLine{u.Bytes, u.Files, u.Directories}, u.Retained}
 }
 
 func duCommand(o *options) *cobra.Command {
@@ -48,7 +49,8 @@ func duCommand(o *options) *cobra.Command {
 It reads counters that the directories maintain and visits no files, so its run time does
 not depend on the number of files.
 
-Bytes count file contents, without parity, and symlink targets. Snapshots are not counted.
+Bytes count file contents, without parity, and symlink targets.
+DELETED has the deleted, replaced and unfinished files that are retained. SIZE does not.
 Each name of a file with hard links counts, at the size last linked or written through it.
 A change shows in its own directory immediately, and propagates upwards at about one second
 per level, or up to five under continuous writes.
@@ -109,10 +111,10 @@ func (o *options) printUsageLines(lines []duLine) error {
 	if o.json() {
 		return printJSON(lines)
 	}
-	w := newTable(stdout, "SIZE\tFILES\tDIRECTORIES\tPATH")
+	w := newTable(stdout, "SIZE\tFILES\tDIRECTORIES\tDELETED\tPATH")
 	for _, l := range lines {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(l.Bytes)), humanize.Comma(l.Files),
-			humanize.Comma(l.Directories), printed(l.Path))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(l.Bytes)), humanize.Comma(l.Files),
+			humanize.Comma(l.Directories), humanize.IBytes(uint64(l.Deleted)), printed(l.Path))
 	}
 	return w.Flush()
 }

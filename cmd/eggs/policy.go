@@ -91,10 +91,12 @@ The quota is enforced immediately in DIR itself, and within seconds in its subdi
 which report their usage about once per second. Setting a quota below the current usage
 removes nothing.
 
-The root of a volume inherits neither tags nor quotas, and has one more limit:
+One more limit also counts old versions:
 
-  stored=SIZE         bytes that the volume stores, including deleted and unfinished files
+  stored=SIZE         bytes of current, deleted, replaced and unfinished files
   stored=none
+
+The root of a volume inherits neither tags nor limits.
 
 A file with several names has the longest retention, the most parity and all quotas of their
 directories, and the tag files of its oldest name. set searches DIR for 10 seconds, and names the

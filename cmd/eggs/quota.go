@@ -19,7 +19,7 @@ type quotaLine struct {
 	MaxBytes  int64     `json:"max_bytes,omitempty"`
 	MaxFiles  int64     `json:"max_files,omitempty"`
 	Used      usageLine `json:"used"`
-	MaxStored int64     `json:"max_stored_bytes,omitempty"` // of a volume
+	MaxStored int64     `json:"max_stored_bytes,omitempty"`
 	Stored    int64     `json:"stored_bytes,omitempty"`
 }
 

@@ -34,7 +34,8 @@ func TestVolumeCommands(t *testing.T) {
 	s.run(exitOK, "key list", "valid /t/ann")
 	s.run(exitOK, "policy set /t/ann stored=3MiB")
 	s.run(exitOK, "volume list", "0 B of 1.0 MiB 0 of 100 0 B of 3.0 MiB ann /t/ann 0 B 0 0 B - /t/bob")
-	s.run(exitFailure, "policy set /t stored=1MiB", "/t: invalid: only the root of a volume")
+	s.run(exitOK, "policy set /t stored=1GiB")
+	s.run(exitOK, "policy get /t", "0 B of 1.0 GiB stored below /t")
 	s.run(exitFailure, "policy set /t/ann snapshot=inherit", "/t/ann: invalid: the root of a volume must have")
 
 	ann := s

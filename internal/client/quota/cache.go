@@ -43,8 +43,6 @@ type Report struct {
 type Source struct {
 	// Fetch asks a directory's shard. Kind NotExist.
 	Fetch func(ctx context.Context, dir eggs.InodeID) (Report, error)
-	// Retention returns a directory's effective policy, for the text of a refusal.
-	Retention func(ctx context.Context, dir eggs.InodeID) (eggs.SnapshotPolicy, error)
 	// Go starts a function, unless the client is closed. Its context ends with the client.
 	Go func(func(context.Context)) bool
 }

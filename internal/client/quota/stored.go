@@ -6,11 +6,6 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
-	"github.com/dustin/go-humanize/english"
-
-	"eggsfs/eggs"
-	"eggsfs/internal/display"
-	"eggsfs/internal/model/retention"
 )
 
 // storedLag is how long it can take until a write shows in Report.Stored, which is summed only every few seconds.
@@ -48,8 +43,8 @@ func (c *Cache) admitsStored(bytes int64) (used int64, ok bool) {
 	return used, limit == 0 || max(bytes, 1) <= limit-used
 }
 
-// storedExceeded returns the refusal of so many further bytes. It says what takes the space, and for how long.
-func (c *Cache) storedExceeded(ctx context.Context, used, bytes int64) error {
+// storedExceeded returns the refusal of so many further bytes. It says what takes the space.
+func (c *Cache) storedExceeded(used, bytes int64) error {
 	c.mu.Lock()
 	r, open := c.report, c.stored.open
 	c.mu.Unlock()
@@ -58,29 +53,9 @@ func (c *Cache) storedExceeded(ctx context.Context, used, bytes int64) error {
 	if r.IsVolume {
 		what, old = "volume", "metadata and "+old
 	}
-	kept := "as its policy snapshot says"
-	if p, err := c.source.Retention(ctx, c.Dir); err == nil {
-		kept = describeRetention(p)
-	}
 	return c.exceeded(fmt.Sprintf("the %s stores %s, and %s more would exceed its limit stored of %s: "+
-		"about %s are %s; it keeps old versions %s", what, size(used), size(max(bytes, 1)), size(r.MaxStored),
-		size(used-open-r.Used.Bytes), old, kept))
-}
-
-func describeRetention(p eggs.SnapshotPolicy) string {
-	if p == retention.UntilDeleted {
-		return "until they are purged"
-	}
-	const day = 24 * time.Hour
-	period := display.Duration(p.KeepFor)
-	if p.KeepFor > 0 && p.KeepFor%day == 0 {
-		period = english.Plural(int(p.KeepFor/day), "day", "")
-	}
-	text := "for " + period + " after their removal or replacement"
-	if p.KeepVersions > 0 {
-		text += fmt.Sprintf(", and the newest %d of each name until they are purged", p.KeepVersions)
-	}
-	return text
+		"about %s are %s: see 'eggs du'", what, size(used), size(max(bytes, 1)), size(r.MaxStored),
+		size(used-open-r.Used.Bytes), old))
 }
 
 // CheckStored fails with Kind Quota if so many further bytes would exceed a limit stored. Replacing a file frees none,
@@ -95,7 +70,7 @@ func CheckStored(ctx context.Context, quotas []*Cache, bytes int64) error {
 		}
 		c.refresh(ctx)
 		if used, ok := c.admitsStored(bytes); !ok {
-			return c.storedExceeded(ctx, used, bytes)
+			return c.storedExceeded(used, bytes)
 		}
 	}
 	return nil

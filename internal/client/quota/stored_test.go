@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/model/retention"
 	"eggsfs/internal/testing/require"
 )
 
@@ -18,10 +17,7 @@ func TestStored(t *testing.T) {
 		report := Report{Dir: eggs.Root, MaxStored: 100, IsVolume: true}
 		cs := NewCaches(Source{
 			Fetch: func(context.Context, eggs.InodeID) (Report, error) { return report, nil },
-			Retention: func(context.Context, eggs.InodeID) (eggs.SnapshotPolicy, error) {
-				return eggs.SnapshotPolicy{}, eggs.Unavailable
-			},
-			Go: func(f func(context.Context)) bool { f(t.Context()); return true },
+			Go:    func(f func(context.Context)) bool { f(t.Context()); return true },
 		}, 1)
 		var f File
 		f.Move([]*Cache{cs.Update(report, Usage{})})
@@ -52,16 +48,4 @@ func TestStored(t *testing.T) {
 		time.Sleep(MaxAge)
 		refused("a smaller version in a full volume", 10)
 	})
-}
-
-func TestDescribeRetention(t *testing.T) {
-	for want, p := range map[string]eggs.SnapshotPolicy{
-		"until they are purged":                         retention.UntilDeleted,
-		"for 7 days after their removal or replacement": {KeepFor: 168 * time.Hour},
-		"for 1h after their removal or replacement, and the newest 2 of each name until they are purged": {KeepFor: time.Hour, KeepVersions: 2},
-	} {
-		if got := describeRetention(p); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
 }

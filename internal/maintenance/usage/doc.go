@@ -23,7 +23,7 @@
 //
 // # Old versions
 //
-// Retained bytes travel in the same rounds, as one sum for each shard and parent (docs/adr/0080). A version whose file
+// Retained bytes travel in the same rounds, as one sum for each shard and parent (docs/adr/0077). A version whose file
 // is in another shard than its directory counts once the Reporter has had it compared there with the next one. After
 // an upgrade to protocol 27, the scan for links counts the versions that there are.
 //

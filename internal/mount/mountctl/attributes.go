@@ -44,10 +44,11 @@ var FilesValues = []string{"changeable", "write-once", "inherit"}
 // Usage is what is in a directory and below it.
 type Usage struct {
 	eggs.Usage
+	Retained int64 // as in client.Attr
 }
 
 // UsageOf returns the usage in a directory's attributes.
-func UsageOf(a *client.Attr) Usage { return Usage{a.Usage} }
+func UsageOf(a *client.Attr) Usage { return Usage{a.Usage, a.Retained} }
 
 // Policy is what applies to new files in a directory.
 type Policy struct {

@@ -73,7 +73,7 @@ func TestStoredLimitsReplacements(t *testing.T) {
 			atMost(m, "retained bytes", m.retainedBytes(), stored)
 			err := m.second().overwriteIn(job, size)
 			m.fails("on another mount", err, eggs.Quota)
-			if !strings.Contains(err.Error(), "MiB are deleted, replaced and unfinished files; it keeps old versions for 1 day") {
+			if !strings.Contains(err.Error(), "MiB are deleted, replaced and unfinished files") {
 				m.t.Errorf("the refusal does not explain itself: %v", err)
 			}
 			m.ok(m.overwriteIn(bob, size))

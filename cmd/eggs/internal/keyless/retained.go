@@ -61,7 +61,10 @@ func LargestRetained(ctx context.Context, dir string) (top []Retained) {
 	keep(sum)
 	names, _ := Subdirs(ctx, dir)
 	for _, name := range names {
-		if ctx.Err() == nil {
+		if ctx.Err() != nil {
+			break
+		}
+		if used, _ := Usage(Join(dir, name)); used.Retained > 0 {
 			keep(LargestRetained(ctx, Join(dir, name))...)
 		}
 	}
