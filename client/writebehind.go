@@ -67,6 +67,7 @@ type writeBehind struct {
 // pendingOp is a change that is acknowledged but not committed.
 type pendingOp struct {
 	what    string
+	users   []uint32        // who are told if it is lost
 	dir     eggs.InodeID    // the parent directory, or the directory whose attributes change
 	file    eggs.InodeID    // the inode that it creates, renames or modifies; 0: none
 	created *pendingFile    // nil unless it links a new file
@@ -434,10 +435,14 @@ func (b *writeBehind) hurry() {
 
 func (b *writeBehind) sync(ctx context.Context) error { return b.awaitAll(ctx, true) }
 
-// awaitAll waits for the pending operations, and fails for any loss that was not reported when it began. With resume it
-// is a Sync, after which files may be removed again; otherwise it is a Flush.
+// awaitAll waits for the pending operations, and fails for any loss of its caller that was not reported when it began.
+// With resume it is a Sync, after which files may be removed again; otherwise it is a Flush.
 func (b *writeBehind) awaitAll(ctx context.Context, resume bool) error {
-	report := b.losses.Begin(resume)
+	by := backlog.CallerOf(ctx)
+	if resume {
+		by.Level = max(by.Level, backlog.Fsync)
+	}
+	report := b.losses.Begin(by)
 	if err := b.wait(ctx, b.affecting(nil)); err != nil {
 		left := b.affecting(nil)
 		for _, op := range left { // the process may exit before they end, and the error names only some
@@ -451,7 +456,7 @@ func (b *writeBehind) awaitAll(ctx context.Context, resume bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if resume {
-		b.links.ClearFailures()
+		b.links.ClearFailures(by.UID)
 	}
 	if dir, err := report(); err != nil {
 		return fail("Sync", dir, "", &eggs.Error{Kind: eggs.IO, Err: err})
@@ -473,9 +478,9 @@ func describeChanges(list []*pendingOp) string {
 	return strings.Join(names, ", ")
 }
 
-// takeLost reports, once, that an earlier change in a directory was lost.
-func (b *writeBehind) takeLost(dir eggs.InodeID) error {
-	err := b.losses.TakeIn(dir)
+// takeLost reports, once, that an earlier change of a user in a directory was lost.
+func (b *writeBehind) takeLost(uid uint32, dir eggs.InodeID) error {
+	err := b.losses.TakeIn(uid, dir)
 	if err == nil {
 		return nil
 	}

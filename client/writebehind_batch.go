@@ -161,7 +161,10 @@ func (b *writeBehind) finish(op *pendingOp, took time.Duration, err error) {
 	if op.link != nil {
 		op.link.End(err)
 	}
-	if err != nil && b.losses.Add(op.dir, err) {
+	if err != nil && op.created != nil {
+		b.losses.AddFile(op.file)
+	}
+	if err != nil && b.losses.Add(op.users, op.dir, err) {
 		b.c.spawn(func() { b.logPath(op.dir) })
 	}
 	if isClosed(op.overdue) {

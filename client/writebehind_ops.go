@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"eggsfs/eggs"
@@ -78,16 +79,18 @@ func (a *Attr) orderTime() eggs.Time { return cmp.Or(a.committedCtime, a.Ctime) 
 // mayDisplace reports whether a change that removes or replaces a file may be deferred, and sets what it must wait for.
 // old is the entry of that name in dir. For unlinked see backlog.Links.Barrier.
 func (b *writeBehind) mayDisplace(
-	dir eggs.InodeID, old *lease.Entry[Attr], unlinked int64, barrier *backlog.Barrier,
+	ctx context.Context, dir eggs.InodeID, old *lease.Entry[Attr], unlinked int64, barrier *backlog.Barrier,
 ) bool {
 	if old.Anchor != 0 { // the lease does not cover the link count, which the file's other names show
 		return false
 	}
 	if old.Target != 0 {
-		*barrier = b.links.Barrier(unlinked)
+		*barrier = b.links.Barrier(backlog.CallerOf(ctx).UID, unlinked)
 	}
 	return !barrier.Blocked(dir.Shard().Group())
 }
+
+func usersOf(ctx context.Context) []uint32 { return backlog.CallerOf(ctx).Users() }
 
 func sizeOrAny(a *Attr) int64 {
 	if a == nil {
@@ -109,7 +112,7 @@ type linkOffer struct {
 // tryLink defers a link if the cache can decide it. Only then does it call handOver, once and with b.mu held, and
 // return that file. Otherwise it returns nil.
 func (b *writeBehind) tryLink(ctx context.Context, o linkOffer, handOver func() *pendingFile) (*pendingFile, error) {
-	if err := b.takeLost(o.dir); err != nil {
+	if err := b.takeLost(backlog.CallerOf(ctx).UID, o.dir); err != nil {
 		return nil, err
 	}
 	if o.upload.admitted == nil && b.inlineIsFull() {
@@ -122,7 +125,7 @@ func (b *writeBehind) tryLink(ctx context.Context, o linkOffer, handOver func() 
 			replaced := eggs.InodeID(now[0].Target)
 			taken := replaced.IsDir() || replaced.Kind() == eggs.KindSymlink
 			taken = taken || replaced != 0 && o.exclusive || o.replaces != 0 && replaced != o.replaces
-			if dir.Removed || taken || o.mayInherit(now[0].Attr) || !b.mayDisplace(o.dir, &now[0], 0, &barrier) {
+			if dir.Removed || taken || o.mayInherit(now[0].Attr) || !b.mayDisplace(ctx, o.dir, &now[0], 0, &barrier) {
 				return nil
 			}
 			after := touchTimes(dir)
@@ -135,16 +138,18 @@ func (b *writeBehind) tryLink(ctx context.Context, o linkOffer, handOver func() 
 			now[0].Target, now[0].Attr, now[0].Time = uint64(a.ID), &a, int64(a.Ctime)
 			return &plan{Names: now, Attr: after, Creates: true}
 		})
-	}, func(local *localChange) { b.queueLink(p, o.upload, local, barrier) })
+	}, func(local *localChange) { b.queueLink(ctx, p, o.upload, local, barrier) })
 	return p, err
 }
 
 // queueLink adds the operation that links a file, and uploads it first if that is deferred too. mu is held.
-func (b *writeBehind) queueLink(p *pendingFile, upload deferredUpload, local *localChange, barrier backlog.Barrier) {
+func (b *writeBehind) queueLink(
+	ctx context.Context, p *pendingFile, upload deferredUpload, local *localChange, barrier backlog.Barrier,
+) {
 	p.cacheSmall()
 	op := &pendingOp{
 		what: "create " + p.name, dir: p.dir, file: p.id, created: p, local: local, bytes: p.content.fill,
-		run: commitLink, barrier: barrier,
+		run: commitLink, barrier: barrier, users: usersOf(ctx),
 	}
 	if upload.admitted != nil {
 		op.upload, op.bytes = upload.admitted, p.prepareUpload(op, upload.layout)
@@ -155,7 +160,7 @@ func (b *writeBehind) queueLink(p *pendingFile, upload deferredUpload, local *lo
 		if p.content.start > 0 {
 			inline = 0
 		}
-		op.link = b.links.Queue(op.group(), inline)
+		op.link = b.links.Queue(op.users, op.group(), inline)
 	}
 	touched := []lease.Touch{{Inode: uint64(p.dir), Name: p.name}, {Inode: uint64(p.id)}}
 	if p.attrs.base != nil { // a later change of the replaced version must find its successor
@@ -175,7 +180,7 @@ func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string,
 			if d.Removed || file == 0 || file.IsDir() || target != 0 && target != file {
 				return nil // the shard returns the error
 			}
-			if !b.mayDisplace(dir, &now[0], sizeOrAny(now[0].Attr), &barrier) {
+			if !b.mayDisplace(ctx, dir, &now[0], sizeOrAny(now[0].Attr), &barrier) {
 				return nil
 			}
 			now[0], after = lease.Entry[Attr]{Name: name, Hash: now[0].Hash}, touchTimes(d)
@@ -186,7 +191,7 @@ func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string,
 		v.GetUnlink().DirTime = int64(after.Ctime)
 		b.add(&pendingOp{
 			what: "unlink " + name, dir: dir, local: local, name: name, unlink: v, barrier: barrier,
-			run: b.verb(dir, v),
+			run: b.verb(dir, v), users: usersOf(ctx),
 		}, lease.Touch{Inode: uint64(dir), Name: name})
 	})
 	if applied || err != nil {
@@ -220,7 +225,7 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 		return cacheOf(h).ApplyLocally(uint64(dir), []string{from, to}, func(now []lease.Entry[Attr], d Attr) *plan {
 			file, replaced = eggs.InodeID(now[0].Target), eggs.InodeID(now[1].Target)
 			isFile := file != 0 && !file.IsDir()
-			if d.Removed || !isFile || replaced.IsDir() || !b.mayDisplace(dir, &now[1], 0, &barrier) {
+			if d.Removed || !isFile || replaced.IsDir() || !b.mayDisplace(ctx, dir, &now[1], 0, &barrier) {
 				return nil
 			}
 			moved := now[0]
@@ -239,7 +244,7 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 	}, func(local *localChange) {
 		b.add(&pendingOp{
 			what: "rename " + from + " to " + to, dir: dir, file: file, local: local, name: to, to: file,
-			barrier: barrier, run: b.verb(dir, b.c.withActor(ctx, renameVerb(&wire.Rename{
+			users: usersOf(ctx), barrier: barrier, run: b.verb(dir, b.c.withActor(ctx, renameVerb(&wire.Rename{
 				Dir: uint64(dir), From: from, To: to, Target: uint64(file), DirTime: int64(after.Ctime),
 				NoReplace: replaced == 0, AssumesFree: b.c.hasRegistrations(), Replaces: uint64(replaced),
 			}))),
@@ -274,7 +279,7 @@ func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested Se
 		cached := a
 		return &cached
 	}
-	if b.amend(id, s, change, &a) {
+	if b.amend(backlog.CallerOf(ctx).UID, id, s, change, &a) {
 		return a, nil
 	}
 	applied, err := applyLocally(ctx, b, id, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
@@ -285,6 +290,7 @@ func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested Se
 		return o, state
 	}, func(local *localChange) {
 		op := &pendingOp{what: "set attributes", dir: eggs.InodeID(local.Dir()), file: id, local: local}
+		op.users = usersOf(ctx)
 		op.set = &pendingSetAttr{s, a.Ctime}
 		op.run = func(ctx context.Context, op *pendingOp) error {
 			v := setAttrOf(id, op.set.SetAttr)
@@ -305,14 +311,14 @@ type pendingSetAttr struct {
 	at eggs.Time
 }
 
-// amend merges a change of attributes into the inode's last operation, if that is not sent yet and no change of the
-// directory's entries follows it. change updates the cache, and sets result.
-func (b *writeBehind) amend(id eggs.InodeID, s SetAttr, change func(Attr) *Attr, result *Attr) bool {
+// amend merges a change of attributes into the inode's last operation, if that is the same user's, is not sent yet,
+// and no change of the directory's entries follows it. change updates the cache, and sets result.
+func (b *writeBehind) amend(uid uint32, id eggs.InodeID, s SetAttr, change func(Attr) *Attr, result *Attr) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	op := b.last[lease.Touch{Inode: uint64(id)}]
 	open := op != nil && op.file == id && !op.sent && !op.followed && (op.created != nil || op.set != nil)
-	if !open || !cacheOf(op.local.holder).Amend(uint64(id), change) {
+	if !open || !slices.Contains(op.users, uid) || !cacheOf(op.local.holder).Amend(uint64(id), change) {
 		return false
 	}
 	if op.created != nil {

@@ -181,7 +181,8 @@ func (b *writeBehind) awaitLinks(ctx context.Context, name lease.Touch, unlinks 
 	if unlinks {
 		size = backlog.AnySize
 	}
-	barrier := b.links.Barrier(size)
+	uid := backlog.CallerOf(ctx).UID
+	barrier := b.links.Barrier(uid, size)
 	if barrier.Passed() {
 		return nil
 	}
@@ -190,7 +191,7 @@ func (b *writeBehind) awaitLinks(ctx context.Context, name lease.Touch, unlinks 
 		return errkind.IgnoreNotExist(err)
 	}
 	if unlinks {
-		if barrier = b.links.Barrier(sizeOrAny(e.Attr)); barrier.Passed() {
+		if barrier = b.links.Barrier(uid, sizeOrAny(e.Attr)); barrier.Passed() {
 			return nil
 		}
 	}

@@ -46,6 +46,9 @@ func (f *fileSystem) Ioctl(
 ) gofuse.Status {
 	h := f.handles.get(in.Fh).file
 	switch {
+	case in.Cmd == mountctl.Sync:
+		c := callerOf(&in.InHeader, false)
+		return f.gated(unmeasured, func() gofuse.Status { return statusOf(f.vfs.SyncCommand(c)) })
 	case in.Cmd != mountctl.Warm || h == nil:
 		return gofuse.Status(syscall.ENOTTY)
 	case f.cache == nil:

@@ -202,8 +202,8 @@ func (f *fileSystem) ReleaseDir(in *gofuse.ReleaseIn) {
 }
 
 // FsyncDir returns when all names that this mount has changed are durable. Without write-behind they already are.
-func (f *fileSystem) FsyncDir(<-chan struct{}, *gofuse.FsyncIn) gofuse.Status {
-	return f.gated(unmeasured, func() gofuse.Status { return statusOf(f.vfs.Sync()) })
+func (f *fileSystem) FsyncDir(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
+	return f.gated(unmeasured, func() gofuse.Status { return statusOf(f.vfs.FsyncDir(callerOf(&in.InHeader, false))) })
 }
 
 // ReadDir lists names.

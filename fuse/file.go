@@ -179,9 +179,9 @@ func (f *fileSystem) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status 
 func (f *fileSystem) Fsync(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
 	return f.gated(opFsync, func() gofuse.Status {
 		if h := f.handles.get(in.Fh).file; h != nil {
-			return statusOf(h.Fsync())
+			return statusOf(h.FsyncFor(callerOf(&in.InHeader, false)))
 		}
-		return statusOf(f.vfs.Sync())
+		return statusOf(f.vfs.FsyncDir(callerOf(&in.InHeader, false)))
 	})
 }
 

@@ -90,10 +90,10 @@ func TestAdmitWaitsForEvidence(t *testing.T) {
 func TestBarrier(t *testing.T) {
 	q, lost, stop := new(Links), errors.New("lost"), make(chan struct{})
 	close(stop)
-	first := q.Queue(1, 0)
-	early := q.Barrier(0)
-	second := q.Queue(1, 0)
-	late := q.Barrier(0)
+	first := q.Queue(root, 1, 0)
+	early := q.Barrier(0, 0)
+	second := q.Queue(root, 1, 0)
+	late := q.Barrier(0, 0)
 	if ok, _ := early.Wait(stop); ok || early.Passed() {
 		t.Error("it does not wait")
 	}
@@ -102,10 +102,10 @@ func TestBarrier(t *testing.T) {
 	if ok, err := early.Wait(stop); !ok || err != nil || !early.Passed() {
 		t.Errorf("a later upload has failed it: %v", err)
 	}
-	if !q.Barrier(0).Blocked(1) {
+	if !q.Barrier(0, 0).Blocked(1) {
 		t.Error("the failure is not kept")
 	}
-	if q.ClearFailures(); !q.Barrier(0).Passed() {
+	if q.ClearFailures(0); !q.Barrier(0, 0).Passed() {
 		t.Error("the failure is not cleared")
 	}
 	if _, err := late.Wait(stop); !errors.Is(err, lost) || late.Passed() {
@@ -117,23 +117,23 @@ func TestBarrier(t *testing.T) {
 func TestBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var q Links
-		first := q.Queue(1, 0)
-		if !q.Barrier(0).Blocked(2) {
+		first := q.Queue(root, 1, 0)
+		if !q.Barrier(0, 0).Blocked(2) {
 			t.Error("it is deferred behind another group")
 		}
 		for range maxRounds {
 			for range 2 { // two removals in a row are one round
-				if q.Barrier(0).Blocked(1) {
+				if q.Barrier(0, 0).Blocked(1) {
 					t.Fatal("it is not deferred")
 				}
 			}
-			q.Queue(1, 0)
-			q.Queue(1, 0)
+			q.Queue(root, 1, 0)
+			q.Queue(root, 1, 0)
 		}
-		if !q.Barrier(0).Blocked(1) {
+		if !q.Barrier(0, 0).Blocked(1) {
 			t.Error("the chain has no bound")
 		}
-		if first.End(nil); q.Barrier(0).Blocked(1) {
+		if first.End(nil); q.Barrier(0, 0).Blocked(1) {
 			t.Error("a round that has ended still counts")
 		}
 	})
@@ -161,16 +161,16 @@ func TestInlineBarrier(t *testing.T) {
 	check := func(concerns bool) {
 		t.Helper()
 		for size, want := range map[int64]bool{0: false, 4: false, 5: concerns, AnySize: concerns} {
-			if q.Barrier(size).Passed() == want {
+			if q.Barrier(0, size).Passed() == want {
 				t.Errorf("size %d: Passed is %v", size, want)
 			}
 		}
 	}
-	l := q.Queue(1, 5)
+	l := q.Queue(root, 1, 5)
 	check(true)
 	l.End(errors.New("lost"))
 	check(true)
-	q.ClearFailures()
+	q.ClearFailures(0)
 	check(false)
 }
 

@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -53,14 +54,21 @@ type Links struct {
 	round  int     // of the next link
 
 	// Since ClearFailures.
-	failed       error           // the first failure of a file with blocks
-	failedInline map[int64]error // by size
+	failed   map[failureKey]error
+	overflow error // a failure beyond maxRecords, which concerns all barriers
+}
+
+// failureKey tells which barriers a failure concerns.
+type failureKey struct {
+	uid    uint32
+	inline int64 // as in Queue; each failure is under AnySize too
 }
 
 // Link is one such file.
 type Link struct {
 	outcome
 	of     *Links
+	users  []uint32
 	group  eggs.GroupID
 	inline int64
 	round  int
@@ -68,10 +76,10 @@ type Link struct {
 }
 
 // Queue adds a file that group g will link. inline is its size, or 0 if it has blocks. Later barriers wait for its End.
-func (q *Links) Queue(g eggs.GroupID, inline int64) *Link {
+func (q *Links) Queue(users []uint32, g eggs.GroupID, inline int64) *Link {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	l := &Link{newOutcome(), q, g, inline, q.round, time.Now()}
+	l := &Link{newOutcome(), q, users, g, inline, q.round, time.Now()}
 	if inline > 0 {
 		q.inline = append(q.inline, l)
 	} else {
@@ -85,14 +93,8 @@ func (l *Link) End(err error) {
 	q := l.of
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	switch {
-	case err == nil:
-	case l.inline > 0 && q.failedInline == nil:
-		q.failedInline = map[int64]error{l.inline: err}
-	case l.inline > 0:
-		q.failedInline[l.inline] = err
-	case q.failed == nil:
-		q.failed = err
+	if err != nil {
+		q.addFailure(l, err)
 	}
 	l.end(err)
 	q.queued, q.inline = trimEnded(q.queued), trimEnded(q.inline)
@@ -105,25 +107,33 @@ func trimEnded(list []*Link) []*Link {
 	return list
 }
 
-// ClearFailures makes later barriers ignore the failures so far, which the caller must report.
-func (q *Links) ClearFailures() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.failed, q.failedInline = nil, nil
+// addFailure makes the later barriers of a link's users fail. mu is held.
+func (q *Links) addFailure(l *Link, err error) {
+	if len(q.failed) >= maxRecords {
+		q.overflow = err
+		return
+	}
+	if q.failed == nil {
+		q.failed = map[failureKey]error{}
+	}
+	for _, uid := range l.users {
+		q.failed[failureKey{uid, l.inline}] = err
+		q.failed[failureKey{uid, AnySize}] = err
+	}
 }
 
-// failure returns the failure that concerns a barrier. mu is held.
-func (q *Links) failure(unlinked int64) error {
-	if unlinked == AnySize {
-		for _, err := range q.failedInline {
-			return cmp.Or(q.failed, err)
-		}
-	}
-	return cmp.Or(q.failed, q.failedInline[unlinked])
+// ClearFailures makes a user's later barriers ignore the failures so far, which the caller must report.
+func (q *Links) ClearFailures(uid uint32) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.overflow = nil
+	maps.DeleteFunc(q.failed, func(k failureKey, _ error) bool { return k.uid == uid })
 }
 
 // Barrier is what a change must wait for if it removes or replaces a file. The zero value waits for nothing.
+// It waits for the files of all users, but fails only for those of its own.
 type Barrier struct {
+	uid    uint32
 	links  []*Link
 	failed error
 	slow   bool
@@ -134,10 +144,11 @@ const AnySize = -1
 
 // Barrier returns the links that are queued now, and a failure that is not reported yet. unlinked is the size of the
 // file that the change unlinks, or 0 for a replacement.
-func (q *Links) Barrier(unlinked int64) Barrier {
+func (q *Links) Barrier(uid uint32, unlinked int64) Barrier {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	b := Barrier{links: slices.Clip(q.queued), failed: q.failure(unlinked)}
+	failed := cmp.Or(q.failed[failureKey{uid, 0}], q.failed[failureKey{uid, unlinked}], q.overflow)
+	b := Barrier{uid: uid, links: slices.Clip(q.queued), failed: failed}
 	for _, l := range q.inline {
 		if (l.inline == unlinked || unlinked == AnySize) && !l.hasEnded() {
 			b.links = append(b.links, l)
@@ -160,9 +171,12 @@ func (b Barrier) Blocked(g eggs.GroupID) bool {
 	return b.failed != nil || b.slow || slices.ContainsFunc(b.links, elsewhere)
 }
 
+// failsFor reports whether a link that has ended fails the barrier.
+func (b Barrier) failsFor(l *Link) bool { return l.err != nil && slices.Contains(l.users, b.uid) }
+
 // Passed reports whether Wait would succeed at once.
 func (b Barrier) Passed() bool {
-	unlinked := func(l *Link) bool { return !l.hasEnded() || l.err != nil }
+	unlinked := func(l *Link) bool { return !l.hasEnded() || b.failsFor(l) }
 	return b.failed == nil && !slices.ContainsFunc(b.links, unlinked)
 }
 
@@ -179,7 +193,7 @@ func (b Barrier) Wait(stop <-chan struct{}) (ok bool, failed error) {
 				return false, nil
 			}
 		}
-		if l.err != nil {
+		if b.failsFor(l) {
 			return true, l.err
 		}
 	}

@@ -23,7 +23,7 @@ func (fs *FS) SetACL(c Caller, node eggs.InodeID, name string, value []byte) err
 		return err
 	}
 	chmod := func(mode uint32) error {
-		_, err := fs.SetAttr(Caller{PID: c.PID}, node, nil, nil, client.SetAttr{Mode: &mode})
+		_, err := fs.SetAttr(Caller{PID: c.PID, UID: c.UID}, node, nil, nil, client.SetAttr{Mode: &mode})
 		return err
 	}
 	mode := a.Mode

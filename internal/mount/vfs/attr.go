@@ -365,9 +365,9 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 	case s == (client.SetAttr{}):
 		a, err = fs.nodeAttr(fs.ctx, node) // not Stat: the kernel can drop no dirty page during a truncate
 	case f != nil:
-		a, err = f.setAttr(s, c.PID)
+		a, err = f.setAttr(s, c)
 	default:
-		a, err = fs.setPublishedAttr(node, fs.inodes.versionOf(node), s)
+		a, err = fs.setPublishedAttr(c.UID, node, fs.inodes.versionOf(node), s)
 		if a.ID = node; err == nil {
 			fs.forEachReplacement(node, func(f *file) { f.inherit(s) })
 		}

@@ -115,7 +115,7 @@ func (f *file) catchUpAttr() error {
 
 // setBaseAttr changes the visible version id, and records that this was no other mount's change. io is held.
 func (f *file) setBaseAttr(id eggs.InodeID, s client.SetAttr) error {
-	a, err := f.fs.setPublishedAttr(f.node, id, s)
+	a, err := f.fs.setPublishedAttr(f.changedBy.UID, f.node, id, s)
 	if err != nil {
 		return err
 	}

@@ -123,14 +123,14 @@ func (fs *FS) currentVersion(ctx context.Context, at dentry, id eggs.InodeID, kn
 }
 
 // setPublishedAttr changes attributes of a node, and returns those of its version id unless that is gone.
-func (fs *FS) setPublishedAttr(node, id eggs.InodeID, s client.SetAttr) (a client.Attr, err error) {
+func (fs *FS) setPublishedAttr(uid uint32, node, id eggs.InodeID, s client.SetAttr) (a client.Attr, err error) {
 	apply := func(version eggs.InodeID, condition *private.IfCurrent) error {
 		s := s
 		if version != id && s.Mode != nil { // these bits were meant for other content
 			s.Mode = new(setid.Clear(*s.Mode))
 		}
 		private.Options(&s).IfCurrent = condition
-		now, err := fs.client.SetAttr(fs.ctx, version, s)
+		now, err := fs.client.SetAttr(forUser(fs.ctx, uid), version, s)
 		if err == nil && (version == id || a.ID == 0) {
 			a = now
 		}

@@ -42,7 +42,7 @@ func (f *file) mergeLateAttr(link *client.Succession) error {
 	}
 	// After a new ACL and before the removal of one, so that the owning group never has the rights of a mask.
 	if changesAccess {
-		_, failed := fs.client.SetAttr(fs.ctx, f.id, client.SetAttr{Mode: &a.Mode, UID: &a.UID, GID: &a.GID})
+		_, failed := fs.client.SetAttr(f.forWriters(), f.id, client.SetAttr{Mode: &a.Mode, UID: &a.UID, GID: &a.GID})
 		err = errors.Join(err, failed)
 	}
 	for _, name := range gone {

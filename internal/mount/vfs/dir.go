@@ -54,7 +54,7 @@ func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32, s eggs
 	if err != nil {
 		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
-	if _, err := w.Close(fs.ctx); err != nil {
+	if _, err := w.Close(forUser(fs.ctx, c.UID)); err != nil {
 		w.Abort()
 		return Entry{}, err
 	}
@@ -294,6 +294,7 @@ func (fs *FS) renameNew(ctx context.Context, c Caller, f *file, to dentry, noRep
 		return err
 	}
 	f.joins = 0
+	f.noteWriter(c.UID)
 	if there {
 		f.author = fs.actorOf(c)
 	}

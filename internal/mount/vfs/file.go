@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/gate"
 	"eggsfs/internal/model/acl"
@@ -89,7 +90,8 @@ type openers struct {
 	creator fileUser   // whose open(2) has begun it
 	guests  []fileUser // the others, while it has no version
 
-	author actor.Actor // who replaces the version that has the name, when the file is published
+	author    actor.Actor    // who replaces the version that has the name, when the file is published
+	changedBy backlog.Caller // who has a part in the newest version; its UID is the latest of them
 }
 
 // attrs are the attributes of what will be published.
@@ -401,10 +403,11 @@ func (f *file) read(p []byte, off int64, mayMap bool) (int, error) {
 	return f.body.Read(p, off)
 }
 
-// setAttr changes attributes of the open file, and of what was published of it, for a thread.
-func (f *file) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
+// setAttr changes attributes of the open file, and of what was published of it.
+func (f *file) setAttr(s client.SetAttr, c Caller) (client.Attr, error) {
 	f.io.Lock()
 	defer f.io.Unlock()
+	f.noteWriter(c.UID)
 	visible := s // the part for the version that other mounts see
 	if f.info().unpublished && (s.Mode != nil || s.UID != nil || s.GID != nil) {
 		if err := f.catchUpAttr(); err != nil {
@@ -421,13 +424,13 @@ func (f *file) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
 		}
 	}
 	if st := f.info(); !st.unpublished {
-		a, err := f.fs.setPublishedAttr(f.node, st.id, s)
+		a, err := f.fs.setPublishedAttr(c.UID, f.node, st.id, s)
 		if err == nil {
 			f.adoptAttr(&a)
 		}
 		return a, err
 	}
-	if err := f.setVisibleAttr(visible, thread); err != nil {
+	if err := f.setVisibleAttr(visible, c.PID); err != nil {
 		return client.Attr{}, err
 	}
 	if s.Atime != nil { // a queued read of the replaced file would pass on to this one

@@ -154,9 +154,6 @@ func (fs *FS) Context() context.Context { return fs.ctx }
 // Close cancels all requests and background work. Unlike Shutdown it saves nothing.
 func (fs *FS) Close() { fs.cancel() }
 
-// Sync waits until all changes that write-behind has acknowledged are durable.
-func (fs *FS) Sync() error { return fs.client.Sync(fs.ctx) }
-
 // Stats are the counters of an FS.
 type Stats struct {
 	Files                  int    // that are open for writing, or are changeable and open

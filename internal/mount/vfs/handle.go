@@ -154,7 +154,7 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 	}
 	// The kernel follows a synchronous write by FSYNC, except with direct I/O.
 	if flags&unix.O_DSYNC != 0 && !writeback && h.direct.Load() {
-		return f.makeDurable()
+		return f.makeDurable(c.UID)
 	}
 	return overtaken
 }
@@ -189,21 +189,24 @@ func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 
 // Fsync makes what was written durable. It has no name before its close, but survives the writer, the mount and the
 // machine: "eggs undelete --unfinished" lists and restores it. A changeable file gets its next version.
-func (h *Handle) Fsync() error {
+func (h *Handle) Fsync() error { return h.FsyncFor(Caller{UID: h.uid}) }
+
+// FsyncFor is Fsync for a caller who may not be the opener.
+func (h *Handle) FsyncFor(c Caller) error {
 	if err := h.checkLocks(); err != nil {
 		return err
 	}
 	if h.fs.inodes.hasPlaceholder(h.node) { // nothing was written
-		return h.fs.Sync()
+		return h.fs.syncFile(c.UID, 0)
 	}
 	h.fs.unsettled.settleFile(h.file)
 	switch f, err := h.fs.fileFor(h); {
 	case err != nil:
 		return err
 	case f != nil:
-		return f.makeDurable()
+		return f.makeDurable(c.UID)
 	}
-	return h.fs.Sync()
+	return h.fs.syncFile(c.UID, h.Published())
 }
 
 // Flush is the close(2) of one descriptor. It publishes the file if the rule says so, and then releases the fcntl(2)

@@ -83,7 +83,7 @@ func (f *changeable) announce() error {
 	f.pin(w)
 	f.nameLease(next)
 	w.Succeed(*next)
-	switch _, err := w.Close(f.fs.ctx); eggs.KindOf(err) {
+	switch _, err := w.Close(f.forWriters()); eggs.KindOf(err) {
 	case eggs.Exist, eggs.Conflict:
 		return nil
 	default:

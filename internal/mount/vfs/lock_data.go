@@ -122,7 +122,7 @@ func (s lockScope) isUnrelated(f *file) bool {
 
 // publish makes all that a file's locks may protect visible to other mounts. After err that can be tried again. lost
 // says that changes of the lock's users will never be published.
-func (t *locks) publish(locked *openName, pid uint32) (lost, err error) {
+func (t *locks) publish(by *Handle, locked *openName, pid uint32) (lost, err error) {
 	s := t.scopeOf(locked, pid)
 	var own, unrelated []*file
 	changed, incomplete := s.changed()
@@ -138,7 +138,7 @@ func (t *locks) publish(locked *openName, pid uint32) (lost, err error) {
 	if err = cmp.Or(err, errUnrelated); err != nil {
 		return lost, err
 	}
-	lostBehind, err := t.sendWriteBehind()
+	lostBehind, err := t.sendWriteBehind(by)
 	return cmp.Or(lost, lostBehind, incomplete), err
 }
 
@@ -160,10 +160,14 @@ func publishFiles(files []*file) (lost, err error) {
 	return lost, err
 }
 
-// sendWriteBehind waits until the changes that write-behind has acknowledged are durable. lost: one never will be. The
-// next fsync(2) reports that as well, and only that lets files be removed again.
-func (t *locks) sendWriteBehind() (lost, err error) {
-	if err = t.fs.client.Flush(t.fs.ctx); eggs.KindOf(err) != eggs.IO {
+// sendWriteBehind waits until the changes that write-behind has acknowledged are durable. lost: one of the handle's
+// user never will be. The next fsync(2) reports that as well, and only that lets files be removed again. by may be nil.
+func (t *locks) sendWriteBehind(by *Handle) (lost, err error) {
+	var uid uint32
+	if by != nil {
+		uid = by.uid
+	}
+	if err = t.fs.client.Flush(forUser(t.fs.ctx, uid)); eggs.KindOf(err) != eggs.IO {
 		return nil, err
 	}
 	return err, nil

@@ -97,7 +97,7 @@ func (t *locks) settleEvicted(by *Handle, file *openName, pid uint32) {
 		f.abandonChanges(s.eviction)
 	}
 	scope.uncheck()
-	if _, err := t.sendWriteBehind(); err != nil { // it has to meet the fence
+	if _, err := t.sendWriteBehind(by); err != nil { // it has to meet the fence
 		return
 	}
 	_ = t.shrink(file, s.names, lockClaim{}) // it fails only for too many ranges

@@ -214,7 +214,7 @@ func (t *locks) settle(by *Handle, file *openName, pid uint32) error {
 	var lost error
 	if ends {
 		var err error
-		if lost, err = t.publish(file, pid); t.isEvicted(file) {
+		if lost, err = t.publish(by, file, pid); t.isEvicted(file) {
 			t.settleEvicted(by, file, pid)
 			return cmp.Or(err, lost)
 		}

@@ -322,7 +322,7 @@ func (fs *FS) openEmpty(ctx context.Context, by origin, at dentry, a *client.Att
 	if mode := by.modeAfterChange(a); mode != a.Mode {
 		s.Mode = &mode
 	}
-	now, err := fs.client.SetAttr(ctx, a.ID, s)
+	now, err := fs.client.SetAttr(forUser(ctx, by.UID), a.ID, s)
 	if err != nil {
 		return err
 	}

@@ -133,6 +133,7 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 		}
 		f.writers.SetOpener(by.PID)
 		f.user, f.creator = by.UID, userOf(by.Caller)
+		f.changedBy.UID = by.UID
 		if a.Size > 0 {
 			f.state = finished
 			f.body.SetBase(&lazyReader{fs: fs, id: a.ID, node: node, uid: f.user}, a.Size)

@@ -120,7 +120,7 @@ func (f *file) closeWriter(next *client.Succession) (err error) {
 		next.Private.Truncates = f.changes.Shortens()
 	}
 	f.writer.Succeed(*next) // the writer may still have the condition of an earlier try
-	ctx := f.fs.ctx
+	ctx := f.forWriters()
 	if !next.New {
 		ctx = actor.With(ctx, f.author)
 	}
@@ -133,7 +133,7 @@ func (f *file) closeWriter(next *client.Succession) (err error) {
 // syncPublished waits for write-behind after w was closed. The file is queued by then, so a timeout does not mean that
 // it stays unpublished. io is held.
 func (f *file) syncPublished(w Writer) error {
-	err := f.fs.Sync()
+	err := f.fs.syncFile(f.changedBy.UID, 0)
 	if err == nil && w != nil {
 		return w.LinkErr() // another program's fsync(2) may have reported it since the close
 	}

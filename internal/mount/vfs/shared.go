@@ -102,7 +102,7 @@ func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32
 	first := fs.inodes.firstOf(h.node)
 	f := fs.newFile(h.node, binding{at: at, state: clean, first: first, id: version.ID}, claim.State{Taken: true})
 	f.changeable.Store(&changeable{file: f})
-	f.user = h.uid
+	f.user, f.changedBy.UID = h.uid, h.uid
 	if h.publishes {
 		f.writers.SetOpener(pid)
 	}
@@ -162,7 +162,7 @@ func (f *file) empty(ctx context.Context, by origin) error {
 			return err
 		}
 	}
-	_, err = f.setAttr(s, by.PID)
+	_, err = f.setAttr(s, by.Caller)
 	return err
 }
 

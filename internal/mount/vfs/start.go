@@ -36,6 +36,7 @@ func (fs *FS) newDraft(ctx context.Context, c Caller, b binding, s claim.State, 
 	f.writers.SetOpener(c.PID)
 	f.creator = userOf(c)
 	f.user = o.UID
+	f.changedBy.UID = c.UID
 	f.author = c.user()
 	if s.Taken {
 		f.author = fs.actorOf(c)

@@ -11,7 +11,7 @@ import (
 )
 
 // makeDurable does the work of Fsync for an open file.
-func (f *file) makeDurable() (err error) {
+func (f *file) makeDurable(uid uint32) (err error) {
 	defer func() {
 		if err == nil {
 			_ = f.mode().refresh(f.fs.ctx) // an error does not make the file less durable
@@ -24,14 +24,18 @@ func (f *file) makeDurable() (err error) {
 		return f.err
 	}
 	f.retainVersion()
+	f.noteWriter(uid)
 	if f.durable = true; f.state.unpublished() {
 		if err := f.mode().onFsync(); errors.Is(err, client.ErrUnreportedLoss) {
-			return cmp.Or(f.fs.Sync(), err) // this call reports the loss, so the next one can publish
+			return cmp.Or(f.fs.syncFile(uid, 0), err) // this call reports the loss, so the next one can publish
 		} else if err != nil {
 			return err
 		}
 	}
-	return f.fs.Sync() // write-behind of other files, too
+	if f.state.unpublished() {
+		return f.fs.syncFile(uid, 0)
+	}
+	return f.fs.syncFile(uid, f.id) // write-behind of other files, too
 }
 
 // saveUnfinished makes what was written durable, as an unfinished file of the cluster, unless the file has lost its

@@ -90,7 +90,7 @@ func TestUnlockAfterUnknownUnlink(t *testing.T) {
 		m.lockFile(h)
 		m.setBackend(lostReplies{m.backend, new(func() error)})
 		m.kind("unlink", m.Unlink(thread, eggs.Root, "f"), eggs.Indeterminate)
-		lost, err := m.locks.publish(h.name(), 0)
+		lost, err := m.locks.publish(h, h.name(), 0)
 		m.ok(errors.Join(lost, err))
 		m.published("f", "new")
 	})

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/wire"
 )
@@ -38,7 +39,7 @@ func TestUnlockKeepsBanOnRemovals(t *testing.T) {
 	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *testFS) {
 		m.putElsewhere("original", "content")
 		m.loseFile()
-		lost, err := m.locks.sendWriteBehind()
+		lost, err := m.locks.sendWriteBehind(nil)
 		m.ok(err)
 		m.fails("unlock", lost, eggs.IO)
 		m.fails("unlink", m.client.Unlink(m.ctx, eggs.Root, "original", 0), eggs.IO)
@@ -64,4 +65,48 @@ func TestFsyncReportsLossOnce(t *testing.T) {
 			m.has("f", content)
 		})
 	}
+}
+
+// TestLossGoesToItsWriters: a stranger's rm failed for a lost file, and after his fsync(2), or that of the writer's
+// editor, her "eggs sync" succeeded.
+func TestLossGoesToItsWriters(t *testing.T) {
+	ann, helper, stranger := Caller{PID: 1, UID: 1}, Caller{PID: 2, UID: 2}, Caller{PID: 3, UID: 3}
+	oldCommand := Caller{PID: 4, UID: ann.UID}
+	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *testFS) {
+		m.config.Actor = func(thread, _ uint32) actor.Actor {
+			return actor.Actor{Program: map[uint32]string{oldCommand.PID: "eggs"}[thread]}
+		}
+		m.putElsewhere("hers", "content")
+		m.putElsewhere("his", "content")
+		dir := m.mkdir(eggs.Root, "copies")
+		for _, d := range m.world.Disks() {
+			d.Fail(eggs.E("test", eggs.NoSpace, ""))
+		}
+		_, h, err := m.Create(m.ctx, ann, dir, "copy", unix.O_WRONLY, 0o666)
+		m.ok(err)
+		m.ok(h.Write(ann, []byte(strings.Repeat("x", 20_000)), 0, h.flags, false))
+		m.ok(h.Write(helper, []byte("x"), 0, h.flags, false))
+		m.closeFile(h)
+		m.ok(m.Unlink(stranger, eggs.Root, "his"))
+		time.Sleep(time.Hour)
+
+		m.ok(m.createIn(stranger, dir, "empty"))
+		m.ok(m.FsyncDir(stranger))
+		m.ok(m.SyncCommand(stranger))
+		m.ok(m.syncFile(0, 0))
+		m.fails("a stranger's fsync of the lost file", m.syncFile(stranger.UID, h.file.id), eggs.IO)
+		once := func(call string, sync func(Caller) error, c Caller) {
+			t.Helper()
+			m.fails(call, sync(c), eggs.IO)
+			m.ok(sync(c))
+		}
+		m.fails("unmount", m.Sync(), eggs.IO)
+		once("root's eggs sync", m.SyncCommand, Caller{})
+		once("the helper's eggs sync", m.SyncCommand, helper)
+		m.fails("her rm", m.Unlink(ann, eggs.Root, "hers"), eggs.IO)
+		once("her editor", m.FsyncDir, ann)
+		once("her old eggs sync", m.FsyncDir, oldCommand)
+		once("her eggs sync", m.SyncCommand, ann)
+		m.ok(m.Unlink(ann, eggs.Root, "hers"))
+	})
 }

@@ -20,7 +20,7 @@ var uploadRaces = []Race{
 	{
 		"removal between the failure of an upload and its report", "client", "TestRemovalAfterFailedUpload",
 		"End keeps the failure until Sync takes it",
-		cut("internal/client/backlog/links.go", "case q.failed == nil:", "case q.failed == nil && !OFF:"),
+		off("internal/client/backlog/links.go", "q.addFailure(l, err)"),
 	},
 	{
 		"recall while more uploads are pending than the cluster stores in time", "client", "TestRecallWithSlowDisks",
