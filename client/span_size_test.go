@@ -2,12 +2,17 @@ package client_test
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
+	"weak"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/model/share"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
@@ -112,5 +117,27 @@ func TestStreamsReturnTheirShare(t *testing.T) {
 		logs[1].Abort()
 		wantSpanMiB(t, c, logs[0].ID(), 5, 1, 8, 2)
 		wantContent(t, c, logs[0].ID(), slices.Concat(data[:5<<20], data[:1<<20], data[:1<<20], data))
+	})
+}
+
+// TestFlushedWriterHoldsNoSpan: its last uploads kept their buffers alive, so a mount grew with its open files.
+func TestFlushedWriterHoldsNoSpan(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := memcluster.New(t, memcluster.Config{Network: inMemory(t)}).ClientWith(client.Options{})
+		f := writeInTurn(t, c, 1, nil)[0]
+		b := &erasure.Buffer{Bytes: make([]byte, 1<<20, 1<<20+1)} // no pool keeps this capacity
+		copy(b.Bytes, content(1<<20))
+		span := weak.Make(&b.Bytes[0])
+		if !f.(interface{ WriteShared(*erasure.Buffer) bool }).WriteShared(b) {
+			t.Fatal("the writer has not taken the buffer")
+		}
+		b.Release()
+		must(t, f.(share.Writer).EndSpan())
+		must(t, f.(share.Writer).Flush())
+		synctest.Wait()
+		if runtime.GC(); span.Value() != nil {
+			t.Error("the bytes of a stored span are still in memory")
+		}
+		mustClose(t, f)
 	})
 }

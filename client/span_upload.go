@@ -92,7 +92,7 @@ func (u *spanUpload) run(ctx context.Context, l erasure.Layout, prev *spanUpload
 	}
 	u.file.mu.Lock()
 	buf := u.buf
-	u.buf = nil
+	u.buf, u.encode = nil, nil // encode refers to the buffer, and the writer keeps its last uploads
 	u.file.mu.Unlock()
 	if buf != nil { // a hole has none
 		buf.Release()

@@ -82,8 +82,8 @@ func (f *transientFile) markSaved() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := &f.content
-	s.start += int64(s.fill)
-	s.attached, s.fill, s.unattached = s.start, 0, nil
+	s.takeBuffer().Release()
+	s.attached, s.unattached = s.start, nil
 	s.queue.Sent()
 }
 

@@ -85,7 +85,8 @@ func (s *spanStream) endSpan() error {
 func (s *spanStream) enqueue(n int64, add func()) error {
 	s.w.mu.Lock()
 	add()
-	s.start, s.fill = s.start+n, 0
+	s.buf.Release()
+	s.buf, s.start, s.fill = nil, s.start+n, 0
 	s.w.attrs.touch()
 	s.w.mu.Unlock()
 	if s.queue.Full() {
