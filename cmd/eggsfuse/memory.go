@@ -32,6 +32,11 @@ const (
 
 // tune sets what the environment does not.
 func (s *settings) tune() {
+	if os.Geteuid() == 0 {
+		if err := lowerOOMScore(oomScoreFile); err != nil {
+			s.log.Info("the mount is not protected from the OOM killer: that needs CAP_SYS_RESOURCE", "err", err)
+		}
+	}
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
