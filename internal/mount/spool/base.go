@@ -14,7 +14,23 @@ type Base interface {
 }
 
 // streamBase is what was streamed to a writer, as a Base.
-type streamBase struct{ Writer }
+type streamBase struct {
+	Writer
+	tail *tail // may be nil; like the bytes in the Writer's buffer, it is in no span and cannot be shared
+}
+
+// ReadAt reads from the Writer and the tail.
+func (s streamBase) ReadAt(p []byte, off int64) (int, error) {
+	if s.tail == nil || off+int64(len(p)) <= s.tail.from {
+		return s.Writer.ReadAt(p, off)
+	}
+	sent := max(s.tail.from-off, 0)
+	if err := readFull(s.Writer, p[:sent], off); err != nil {
+		return 0, err
+	}
+	n, err := s.tail.bytes.Read(p[sent:], off+sent-s.tail.from)
+	return int(sent) + n, err
+}
 
 // Close leaves the writer to its owner: see AdoptWriter.
 func (streamBase) Close() error { return nil }
@@ -43,7 +59,7 @@ func (f *File) HasBase() bool { return f.over != nil && f.over.base != nil }
 // AdoptWriter takes ownership of w if it is the base, and reports whether it did. The writer is aborted when the base
 // is released.
 func (f *File) AdoptWriter(w Writer) bool {
-	if f.over == nil || f.over.base != (streamBase{w}) {
+	if f.over == nil || f.over.base != (streamBase{w, f.tail}) {
 		return false
 	}
 	f.over.adopted = w

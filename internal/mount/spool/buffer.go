@@ -12,6 +12,19 @@ func (f *File) sendBuffer(w Writer) error {
 	return writeAll(w, f.buffered()[sent:f.end])
 }
 
+// writeBuffer writes to a file in memory.
+func (f *File) writeBuffer(p []byte, off int64) {
+	to := off + int64(len(p))
+	buf := f.resize(max(f.end, to))
+	if off > f.end {
+		clear(buf[f.end:off])
+	}
+	f.invalidate(off)
+	copy(buf[off:], p)
+	f.end = max(f.end, to)
+	f.size = max(f.size, to)
+}
+
 // buffered returns the bytes in memory, for reading.
 func (f *File) buffered() []byte {
 	if f.buf == nil {

@@ -13,6 +13,9 @@
 // While all files together exceed their memory, a small file that grows sequentially is staged: it is an overlay
 // without a base, and still becomes a stream if it turns out to be large.
 //
+// A Writer holds whole spans in memory, so only the few streams that have a slot write to it directly. Any other
+// collects a span's bytes locally (tail.go), and sends them when it has a turn (turns.go).
+//
 // Sending a file from memory or as a stream transfers each byte once. Sending an overlay transfers the changes, and
 // shares most other spans with the base (share.go). A buffer is shared with the Writer, and copied only if the file
 // changes meanwhile.

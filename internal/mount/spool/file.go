@@ -3,7 +3,6 @@ package spool
 import (
 	"errors"
 	"io"
-	"sync"
 	"sync/atomic"
 
 	"eggsfs/eggs"
@@ -29,14 +28,14 @@ type Limits struct {
 	TotalMemory int64  // bytes that all files together may keep in memory
 	SpillDir    string // directory for spill files
 	SpillMax    int64  // bytes in all spill files together
+	Slots       int64  // see takeSlot; 0: by TotalMemory; negative: none
 
 	memory      atomic.Int64 // bytes in use
 	spill       atomic.Int64 // bytes in use
 	spillFiles  atomic.Int64 // that are open
 	diskRetryAt atomic.Int64 // see diskRetry; in ns since 1970
-
-	makeSending sync.Once
-	sending     chan struct{} // has an element for each staged file that is being sent
+	slots       atomic.Int64 // that are taken
+	turns       turns
 }
 
 // MemoryUsed returns the bytes that all files hold in memory.
@@ -49,11 +48,13 @@ func (l *Limits) SpillUsed() int64 { return l.spill.Load() }
 type File struct {
 	lim *Limits
 	// size is the file's length. The bytes from end to size are zeros that have not been written yet. Without an
-	// overlay, the bytes below end are in stream if that is set, and in buf otherwise.
+	// overlay, the bytes below end are in stream and tail if stream is set, and in buf otherwise.
 	size        int64
 	end         int64
 	buf         *erasure.Buffer // of end bytes; may be nil
 	stream      Writer
+	tail        *tail // may be nil; it outlasts ToOverlay, as a part of the base
+	hasSlot     bool
 	over        *overlay
 	overwritten bool // a write went below end
 	overdraws   bool // see Overdraw
@@ -104,6 +105,11 @@ func (f *File) Release() {
 		f.over = nil
 	}
 	f.stream = nil
+	f.dropTail()
+	if f.hasSlot {
+		f.hasSlot = false
+		f.lim.slots.Add(-1)
+	}
 }
 
 // Write writes p at off. It calls writer when it starts streaming. If writer is nil, it uses an overlay instead.
@@ -126,20 +132,13 @@ func (f *File) Write(p []byte, off int64, writer func() (Writer, error)) error {
 		f.over.staged = false
 	case f.stream != nil:
 		if off >= f.end && f.appends(off) {
-			return f.append(p, off)
+			return f.continueStream(p, off)
 		}
-	case to <= max(f.memoryLimit(), f.end):
-		buf := f.resize(max(f.end, to))
-		if off > f.end {
-			clear(buf[f.end:off])
-		}
-		f.invalidate(off)
-		copy(buf[off:], p)
-		f.end = max(f.end, to)
-		f.size = max(f.size, to)
-		return nil
 	case sequential:
 		return f.extend(p, off, writer)
+	case to <= max(f.memoryLimit(), f.end):
+		f.writeBuffer(p, off)
+		return nil
 	}
 	if err := f.admit(int64(len(p))); err != nil {
 		return err
@@ -157,28 +156,57 @@ func (f *File) Write(p []byte, off int64, writer func() (Writer, error)) error {
 // AvoidStream makes a file that outgrows its memory an overlay, as if it had been written out of order.
 func (f *File) AvoidStream() { f.overwritten = true }
 
-// extend is a sequential write that exceeds the file's memory. It stages the file or starts streaming it.
+// extend is a sequential write to a file that is no stream yet.
 func (f *File) extend(p []byte, off int64, writer func() (Writer, error)) error {
-	if f.stage(p, off) {
+	if f.keep(p, off, f.lim.FileMemory) {
 		return nil
 	}
-	if err := f.unstage(); err != nil {
-		return err
+	if !f.takeSlot() && f.keep(p, off, maxTail) {
+		return nil
 	}
 	w, err := writer()
 	if err != nil {
 		return err
 	}
-	if err := writeAll(w, f.buffered()[f.sentTo(w):]); err != nil {
+	if f.hasSlot {
+		return f.append(w, p, off)
+	}
+	return f.writeThrough(w, p, off)
+}
+
+// continueStream is a sequential write to a stream.
+func (f *File) continueStream(p []byte, off int64) error {
+	if f.takeSlot() {
+		return f.append(f.stream, p, off)
+	}
+	if f.appendToTail(p, off) {
+		return nil
+	}
+	return f.writeThrough(f.stream, p, off)
+}
+
+// startStream moves the bytes of a file in memory, or of a staged one, to w.
+func (f *File) startStream(w Writer) error {
+	if f.staged() {
+		if err := f.sendStaged(w, f.end); err != nil {
+			return err
+		}
+		f.over.close()
+	} else if err := writeAll(w, f.buffered()[f.sentTo(w):]); err != nil {
 		return err
 	}
 	f.setBuffer(nil)
-	f.stream = w
-	return f.append(p, off)
+	f.stream, f.over = w, nil
+	return nil
 }
 
-// append streams p, after zeros up to off.
-func (f *File) append(p []byte, off int64) error {
+// append streams p to w, after all earlier bytes and zeros up to off.
+func (f *File) append(w Writer, p []byte, off int64) error {
+	if f.stream == nil {
+		if err := f.startStream(w); err != nil {
+			return err
+		}
+	}
 	if err := f.padTo(off); err != nil {
 		return err
 	}
@@ -190,8 +218,11 @@ func (f *File) append(p []byte, off int64) error {
 	return nil
 }
 
-// padTo streams zeros up to off.
+// padTo streams the tail, and zeros up to off.
 func (f *File) padTo(off int64) error {
+	if err := f.sendTail(); err != nil {
+		return err
+	}
 	if off <= f.end {
 		return nil
 	}
@@ -220,7 +251,7 @@ func (f *File) ToOverlay() error {
 	}
 	o := &overlay{lim: f.lim}
 	if f.stream != nil {
-		o.base, o.baseLen, o.fragmented = streamBase{f.stream}, f.end, f.Fragmented()
+		o.base, o.baseLen, o.fragmented = streamBase{f.stream, f.tail}, f.end, f.Fragmented()
 	} else if buf := f.buffered(); len(buf) > 0 {
 		if err := o.write(buf, 0); err != nil {
 			o.close()
@@ -238,8 +269,8 @@ func (f *File) Truncate(size int64) error {
 		return eggs.E("fuse.truncate", eggs.TooLarge, "the hole is too large")
 	}
 	if size == 0 && f.over != nil && f.over.base == nil {
-		f.over.close()
-		f.over, f.end = nil, 0
+		f.Release()
+		f.end = 0
 		f.invalidate(0)
 	}
 	switch {
@@ -320,7 +351,7 @@ func (f *File) Read(p []byte, off int64) (int, error) {
 	have := p[:max(0, min(int64(len(p)), f.end-off))]
 	clear(p[len(have):])
 	if f.stream != nil {
-		return len(p), readFull(f.stream, have, off)
+		return len(p), readFull(streamBase{f.stream, f.tail}, have, off)
 	}
 	if len(have) > 0 {
 		copy(have, f.buffered()[off:])

@@ -36,6 +36,7 @@ func newPlainWriter(t *testing.T, m *fstest.Memory, name string) (Writer, error)
 func (*plainWriter) WriteShared(*erasure.Buffer) bool { return false }
 func (*plainWriter) Source() (*share.Source, error)   { return nil, eggs.Unsupported }
 func (*plainWriter) Save(context.Context) error       { return nil }
+func (*plainWriter) EndSpan() error                   { return nil }
 func (*plainWriter) Flush() error                     { return nil }
 
 func (w *plainWriter) WriteZeros(n int64) error {

@@ -12,11 +12,7 @@ func (f *File) Send(w Writer) error { return f.send(w, nil) }
 // send is Send, and passes the holes of an overlay to holes, which may be nil.
 func (f *File) send(w Writer, holes *holeWriter) error {
 	if f.staged() {
-		err := (&sender{o: f.over, w: w}).send(f.sentTo(w), f.size)
-		if err != nil { // after a failed read of the spill file, w is intact and has a part of the bytes
-			f.checkpoint.stale = true
-		}
-		return err
+		return f.sendStaged(w, f.size)
 	}
 	if f.over != nil {
 		plan, err := f.plan(w)
@@ -36,6 +32,15 @@ func (f *File) send(w Writer, holes *holeWriter) error {
 		return tail.padTo(f.size)
 	}
 	return f.padTo(f.size)
+}
+
+// sendStaged writes to w the bytes below an offset that it has not received yet.
+func (f *File) sendStaged(w Writer, to int64) error {
+	err := (&sender{o: f.over, w: w}).send(f.sentTo(w), to)
+	if err != nil { // after a failed read of the spill file, w is intact and has a part of the bytes
+		f.checkpoint.stale = true
+	}
+	return err
 }
 
 // sentTo returns how many bytes of the buffer w has already received.

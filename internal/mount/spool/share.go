@@ -1,6 +1,8 @@
 package spool
 
 import (
+	"context"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/model/share"
 )
@@ -78,6 +80,7 @@ func (f *File) SharesAt(off int64) bool {
 // empty. It returns their size, which leaves out those beyond the writer's limit. The source is no longer needed
 // afterwards.
 func (f *File) Share(w Writer, off int64, src *share.Source, extents []share.Extent) (int64, error) {
+	defer f.AwaitTurn(context.Background(), w)()
 	f.setBuffer(nil)
 	f.stream = w
 	if err := f.padTo(off); err != nil {

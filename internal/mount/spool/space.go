@@ -33,6 +33,9 @@ func (f *File) LocalBytes() (n int64) {
 	if o != nil && o.merged != nil {
 		n += o.merged.mine.LocalBytes()
 	}
+	if f.tail != nil {
+		n += f.tail.bytes.LocalBytes()
+	}
 	return n
 }
 

@@ -1,17 +1,9 @@
 package spool
 
-import (
-	"context"
-	"syscall"
-	"time"
-)
+import "syscall"
 
-const (
-	// maxSending is how many staged files are sent at a time: 96 MiB with files of 4 MiB and their parity.
-	maxSending = 16
-	// maxSendWait is how long a file waits for the others, which may belong to a shard that is unavailable.
-	maxSendWait = 20 * time.Second
-)
+// smallBytes is how far files of up to MinMemory may exceed Limits.TotalMemory before they too are staged: 256 files.
+const smallBytes = 16 * mib
 
 // maxStaged returns the number of spill files from which no file is staged: a quarter of the process's descriptors.
 // Without descriptors for connections, no file could be closed.
@@ -23,16 +15,29 @@ func maxStaged() int64 {
 	return int64(limit.Cur / 4)
 }
 
-// staged reports whether the file is an overlay only because Limits.TotalMemory was exceeded. As in memory, its bytes
+// staged reports whether the file is an overlay only for lack of memory or of a slot. As in memory, its bytes
 // from end to size have not been written.
 func (f *File) staged() bool { return f.over != nil && f.over.staged }
 
-// stage writes to the spill file what would fit in memory if other files did not use it. A Writer would buffer these
-// bytes until the file is closed. If it reports false, the file is unchanged and must be streamed: a sequential write
-// does not depend on a local disk.
-func (f *File) stage(p []byte, off int64) bool {
+// keep puts a sequential write in memory, or stages a file of up to most bytes. If it reports false, the content is
+// unchanged and must be streamed: a sequential write does not depend on a local disk.
+func (f *File) keep(p []byte, off, most int64) bool {
+	fits := f.over == nil && off+int64(len(p)) <= f.memoryLimit()
+	prefersDisk := !fits || f.lim.memory.Load() > f.lim.TotalMemory+smallBytes
+	if prefersDisk && f.stage(p, off, most) {
+		return true
+	}
+	if !fits || f.over != nil {
+		return false
+	}
+	f.writeBuffer(p, off)
+	return true
+}
+
+// stage is the part of keep that writes to the spill file.
+func (f *File) stage(p []byte, off, most int64) bool {
 	to := off + int64(len(p))
-	if to > f.lim.FileMemory || f.lim.avoidsDisk() || f.admit(int64(len(p))) != nil {
+	if to > most || f.lim.avoidsDisk() || f.admit(int64(len(p))) != nil {
 		return false
 	}
 	if !f.staged() {
@@ -46,34 +51,4 @@ func (f *File) stage(p []byte, off int64) bool {
 	}
 	f.end, f.size = to, max(f.size, to)
 	return true
-}
-
-// unstage moves a staged file back to memory.
-func (f *File) unstage() error {
-	if !f.staged() {
-		return nil
-	}
-	if err := f.over.read(f.resize(f.end), 0); err != nil {
-		f.setBuffer(nil)
-		return err
-	}
-	f.over.close()
-	f.over = nil
-	return nil
-}
-
-// AwaitTurn waits until there is memory to send a staged file, since its Writer holds all bytes until they are stored.
-// The caller then calls done. Other files don't wait.
-func (f *File) AwaitTurn(ctx context.Context) (done func()) {
-	if f.staged() {
-		l := f.lim
-		l.makeSending.Do(func() { l.sending = make(chan struct{}, maxSending) })
-		select {
-		case l.sending <- struct{}{}:
-			return func() { <-l.sending }
-		case <-time.After(maxSendWait):
-		case <-ctx.Done():
-		}
-	}
-	return func() {}
 }

@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
@@ -133,14 +135,21 @@ func TestStagingLeavesDescriptors(t *testing.T) {
 // A change of a staged file reaches the stream, also where a checkpoint has already sent the old bytes.
 func TestStagedFileMatchesModel(t *testing.T) {
 	r := seed.Rand(t, 1)
-	for run := range 100 {
+	for run := range 300 {
 		t.Run(fmt.Sprint(run), func(t *testing.T) {
 			f := newSequentialFile(t, exhaustedLimits(t))
+			if run%3 > 0 {
+				f.lim.Slots = -1
+			}
 			if f.add(0, 1+r.IntN(MinMemory)); r.IntN(2) == 0 {
 				w, _ := f.writer()
 				require.NoError(t, f.Checkpoint(context.Background(), w))
 			}
 			f.add(0, MinMemory)
+			if run%3 == 2 { // the rest goes to a tail
+				w, _ := f.writer()
+				require.NoError(t, f.Checkpoint(context.Background(), w))
+			}
 			for range r.IntN(12) {
 				size := len(f.want)
 				switch at := r.IntN(size); r.IntN(12) {
@@ -165,18 +174,42 @@ func TestStagedFileMatchesModel(t *testing.T) {
 	}
 }
 
-// Files that are closed at once must not all return to memory, and a stalled one must not block the others for good.
+// However many small files are open, their memory is bounded.
+func TestSmallFilesAreStaged(t *testing.T) {
+	lim := exhaustedLimits(t)
+	for range smallBytes/MinMemory + 10 {
+		f := newSequentialFile(t, lim)
+		f.add(0, MinMemory)
+		defer f.publish()
+	}
+	if n := lim.spillFiles.Load(); n != 10 {
+		t.Errorf("%d files are staged, want 10", n)
+	}
+}
+
+// ownedWriter has only what a turn asks for.
+type ownedWriter struct {
+	Writer
+	uid uint32
+	id  eggs.InodeID
+}
+
+func (w ownedWriter) ID() eggs.InodeID  { return w.id }
+func (w ownedWriter) Attr() client.Attr { return client.Attr{UID: w.uid} }
+
+// Files that are closed at once must not all return to memory, however long they wait. They block neither another user
+// nor, for good, another shard.
 func TestStagedFilesAreSentInTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lim, stored := exhaustedLimits(t), make(chan struct{})
 		defer close(stored)
 		var admitted atomic.Int64
-		send := func(size int) {
+		send := func(size int, w ownedWriter) {
 			f := newSequentialFile(t, lim)
 			f.add(0, size)
 			go func() {
 				defer f.Release()
-				defer f.AwaitTurn(t.Context())()
+				defer f.AwaitTurn(t.Context(), w)()
 				admitted.Add(1)
 				<-stored
 			}()
@@ -187,15 +220,23 @@ func TestStagedFilesAreSentInTurns(t *testing.T) {
 				t.Errorf("%s: %d files were admitted, want %d", when, admitted.Load(), n)
 			}
 		}
-		for range maxSending + 2 {
-			send(2 * MinMemory)
+		const most = sendBytes / minTurnBytes
+		var job, elsewhere ownedWriter
+		for elsewhere.id.Shard() == job.id.Shard() {
+			elsewhere.id++
 		}
-		want("at first", maxSending)
+		for range most + 5 {
+			send(2*MinMemory, job)
+		}
+		want("at first", most)
 		stored <- struct{}{}
-		want("after one is stored", maxSending+1)
-		send(MinMemory)
-		want("with a file in memory", maxSending+2)
-		time.Sleep(maxSendWait)
-		want("after a stall", maxSending+3)
+		want("after one is stored", most+1)
+		send(MinMemory, job)
+		want("with a file in memory", most+2)
+		send(2*MinMemory, ownedWriter{uid: 1})
+		send(2*MinMemory, elsewhere)
+		want("with another user", most+3)
+		time.Sleep(time.Hour)
+		want("after a stall", most+4)
 	})
 }

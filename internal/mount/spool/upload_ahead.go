@@ -1,6 +1,7 @@
 package spool
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -96,6 +97,7 @@ func (f *File) UploadAhead(c *Changes, dir eggs.InodeID, scratch Scratch) error 
 	if err != nil {
 		return err
 	}
+	defer f.AwaitTurn(context.Background(), w)()
 	sent, err := o.upload(w, runs, f.size)
 	if err != nil || len(sent) == 0 {
 		w.Abort()

@@ -117,7 +117,7 @@ func TestSendSharesCurrentBytes(t *testing.T) {
 				theirs := store.create()
 				versions = append(versions, theirs)
 				require.NoError(t, writeAll(theirs, random(r.IntN(6*mib))))
-				f.Replay(&c, streamBase{theirs}, theirs.Size())
+				f.Replay(&c, streamBase{Writer: theirs}, theirs.Size())
 			}
 			want, w := make([]byte, f.Size()), store.create()
 			w.data = make([]byte, 0, f.Size())

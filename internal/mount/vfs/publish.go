@@ -104,7 +104,7 @@ func (f *file) send(next *client.Succession) (err error) {
 }
 
 func (f *file) closeWriter(next *client.Succession) (err error) {
-	defer f.body.AwaitTurn(f.fs.ctx)()
+	defer f.body.AwaitTurn(f.fs.ctx, f.writer)()
 	if err := f.body.Send(f.writer); err != nil {
 		return err
 	}

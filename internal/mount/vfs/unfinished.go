@@ -89,8 +89,8 @@ func (f *file) checkpoint() error {
 			return err
 		}
 	}
-	defer f.body.AwaitTurn(f.fs.ctx)()
 	w := f.writer
+	defer f.body.AwaitTurn(f.fs.ctx, w)()
 	f.describe()
 	err := f.body.Checkpoint(f.fs.ctx, w)
 	f.writeback.SetLocal(f.body.LocalBytes())
@@ -174,7 +174,7 @@ func (f *file) saveContent() error {
 
 // saveIn sends a writer what it lacks, and makes that durable. io is held.
 func (f *file) saveIn(w Writer) error {
-	defer f.body.AwaitTurn(f.fs.ctx)()
+	defer f.body.AwaitTurn(f.fs.ctx, w)()
 	if w != f.sent {
 		if err := f.body.Send(w); err != nil {
 			return err

@@ -51,7 +51,7 @@
 //	nodes_test.go     three whole nodes instead, whose deposed leaders stay in reach: TestSharingOnNodes
 //	observer_test.go  the checks of the cluster's state
 //
-// In three seeds of four, every second mount streams all files, as it would large ones.
+// In three seeds of four, every second mount streams all files, as it would large ones. Only one has a slot.
 // A fault starts before, during or after a request. Each workload has its properties:
 //
 //	exclusive  a name has one winner, by any exclusive operation, and the others can open it; a refused close keeps
