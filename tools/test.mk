@@ -121,9 +121,10 @@ $(DEBIAN_KERNEL)/vmlinuz: tools/kernel/fetch.sh
 	@tools/kernel/fetch.sh $(DEBIAN_KERNEL)
 
 # The tests whose subject differs most between kernels.
-KERNEL_SAMPLE := ^Test(UnlockAwaitsQueuedWriteback|FailedLookupKeepsMounts|BoundFile|ShutdownWritesBack|ReadFromCache|Mmap)
-check-kernel: $(DEBIAN_KERNEL)/vmlinuz
-	@$(GO) test -vet=off -c -o $(BIN)/kernel/ ./fuse
+KERNEL_SAMPLE := ^Test(UnlockAwaitsQueuedWriteback|FailedLookupKeepsMounts|BoundFile|ShutdownWritesBack|ReadFromCache|Mmap|KeylessRights)
+check-kernel: build $(DEBIAN_KERNEL)/vmlinuz
+	@$(GO) test -vet=off -c -o $(BIN)/kernel/ ./fuse ./jepsen
+	@cp $(addprefix $(BIN)/,eggs eggsnode eggsfuse) $(BIN)/kernel/
 	@tools/kernel/run.sh $(DEBIAN_KERNEL) $(BIN)/kernel $(RESULTS)/kernel '$(KERNEL_SAMPLE)'
 
 kernel-test: $(if $(KERNEL),,$(DEBIAN_KERNEL)/vmlinuz) ## test mounts under qemu on Debian's kernel, or on KERNEL; PART=regexp chooses tests, RESUME=1 omits those that passed (about an hour)
