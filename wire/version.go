@@ -93,6 +93,8 @@ import (
 //	27 2027-01-02  users (since 2f94adf5). Directories count their old versions, and any may have the limit stored:
 //	               see packages raftshard and usage. Inodes keep their earlier permissions: see package past.
 //	               A checkpoint names its writer, and is archived when that is silent: see packages raftshard and gc
+//	28 2027-01-02  speed in homes. Links and moved files are leased together, and write-behind defers
+//	               the attributes of any file: see package lease. A link takes fewer steps: see package cdc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -106,7 +108,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 27
+const newest = 28
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -186,6 +188,9 @@ const (
 	RetainedVersion      = 27 // directories count their old versions, and any may have the limit stored
 	EarlierAccessVersion = 27 // inodes keep their earlier permissions
 	SilentWriterVersion  = 27 // a checkpoint names its writer
+
+	FileLeasesVersion = 28 // moved files are leased by id, and write-behind defers the attributes of older files
+	ShortLinksVersion = 28 // the coordinator makes a link in fewer steps
 )
 
 // oldest is the oldest supported version, that of the first release.
