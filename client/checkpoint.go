@@ -84,9 +84,6 @@ func (p privateMethods) ArchiveAbandoned(ctx context.Context, f *wire.TransientF
 		return false, nil
 	}
 	early := eggs.Time(f.Deadline) > now
-	if early && dir.IsAnchor() && dir.Shard() != id.Shard() { // markArchived would discard it
-		return false, nil
-	}
 	var retention eggs.SnapshotPolicy
 	var version eggs.InodeID
 	e, err := c.effective(ctx, dir)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
@@ -52,9 +53,10 @@ func (o *openFiles) dueWriters(now time.Time) (due []*writer) {
 
 // keepAliveState is guarded by its writer's mu.
 type keepAliveState struct {
-	last    time.Time
-	running bool
-	waiting *spanUpload // the last unattached span, if it was written at the last tick
+	last     time.Time
+	running  bool
+	detached bool        // its claim has ended, and the shard has yet to learn that it is alive without one
+	waiting  *spanUpload // the last unattached span, if it was written at the last tick
 }
 
 // beginKeepAlive reports whether one is due. It also is when a written span has waited a whole tick for the next one,
@@ -72,7 +74,7 @@ func (w *writer) beginKeepAlive(now time.Time) bool {
 		w.alive.waiting = spans[n-1]
 	}
 	idle := waited != nil && waited == w.alive.waiting
-	w.alive.running = idle || now.Sub(w.alive.last) > keepAliveAfter
+	w.alive.running = idle || w.reportsDetachment() || now.Sub(w.alive.last) > keepAliveAfter
 	if w.alive.running {
 		w.alive.last = now
 	}
@@ -84,7 +86,13 @@ func (w *writer) beginKeepAlive(now time.Time) bool {
 func (w *writer) keepAlive() {
 	ctx, cancel := w.c.limit(progress.Isolate(w.ctx))
 	defer cancel()
+	reported := false
 	_, err := w.request(ctx, func() []*wire.Verb {
+		if reported = w.reportsDetachment(); reported {
+			v := w.touchVerb()
+			v.GetSetAttr().Set |= verbs.SetDetached
+			return []*wire.Verb{v}
+		}
 		if w.cookie == nil || w.alive.waiting != nil { // the attach keeps the file
 			return nil // an empty request keeps the session
 		}
@@ -104,6 +112,14 @@ func (w *writer) keepAlive() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.alive.running = false
+	if reported && (err == nil || eggs.KindOf(err) == eggs.IO) { // lost content is refused each time
+		w.alive.detached = false
+	}
+}
+
+// reportsDetachment reports whether the next keep-alive has to keep the collector from archiving the file. mu is held.
+func (w *writer) reportsDetachment() bool {
+	return w.alive.detached && w.cookie != nil && w.err == nil && w.c.protocol() >= wire.SilentWriterVersion
 }
 
 // touchVerb extends the file's deadline. mu is held.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
 )
 
@@ -90,6 +91,7 @@ func (w *writer) register(ctx context.Context, to registration.Target) (err erro
 func (w *writer) replaceClaim(ctx context.Context, c *registration.Claim) {
 	w.mu.Lock()
 	if !w.ended {
+		w.alive.detached = c == nil && w.content.checkpoint.keep != private.KeepNothing
 		c, w.claim = w.claim, c
 	}
 	w.mu.Unlock()

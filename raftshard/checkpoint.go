@@ -1,6 +1,7 @@
 package raftshard
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -17,14 +18,24 @@ func (a *apply) keep(t *TransientRecord, name string) {
 	}
 }
 
-// noteWriter records the client of a checkpoint, unless it is known to have no registration that shows it alive.
+// detachedWriter stands for a writer whose registrations say nothing about the file, as after an unlink.
+const detachedWriter = math.MaxUint64
+
+// detach makes a checkpoint, which may be nil, wait for its deadline.
+func (t *TransientRecord) detach() {
+	if t != nil {
+		t.Writer = detachedWriter
+	}
+}
+
+// noteWriter records the client of a checkpoint, if it has a registration in this shard that shows it alive. Another
+// shard could not tell the archived checkpoint from a rival's file: see isOwnCheckpoint.
 func (a *apply) noteWriter(t *TransientRecord) {
-	if a.version() < wire.SilentWriterVersion {
+	if a.version() < wire.SilentWriterVersion || t.Writer == detachedWriter {
 		return
 	}
 	t.Writer = 0
-	_, registered := a.tx.Get(key2(tableRegistration, t.Dir, a.req.Client))
-	if registered || eggs.InodeID(t.Dir).Shard() != a.m.shard {
+	if _, registered := a.tx.Get(key2(tableRegistration, t.Dir, a.req.Client)); registered {
 		t.Writer = a.req.Client
 	}
 }
@@ -36,7 +47,8 @@ const idleAfter = eggs.Time(2 * time.Minute)
 // isIdle reports whether the file is a checkpoint that is to be archived if its writer is silent.
 func (t *TransientRecord) isIdle(now eggs.Time) bool {
 	changed := eggs.Time(t.Deadline) - life(t)
-	return t.Writer != 0 && t.isKept() && t.awaitsArchive() && now-changed >= idleAfter
+	isWatched := t.Writer != 0 && t.Writer != detachedWriter
+	return isWatched && t.isKept() && t.awaitsArchive() && now-changed >= idleAfter
 }
 
 func (t *TransientRecord) awaitsArchive() bool {

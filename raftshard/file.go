@@ -351,6 +351,9 @@ func (a *apply) setAttr(v *wire.SetAttr) (*wire.Result, error) {
 	if a.version() >= wire.RenameCtimeVersion {
 		known |= verbs.SetCtime
 	}
+	if a.version() >= wire.SilentWriterVersion {
+		known |= verbs.SetDetached
+	}
 	if v.Set&^known != 0 {
 		return nil, fail(eggs.Invalid, eggs.InodeID(v.Id), "", "unknown attributes")
 	}
@@ -398,6 +401,9 @@ func (a *apply) setAttr(v *wire.SetAttr) (*wire.Result, error) {
 	a.recordMove(id, v.MovedTo)
 	if v.KeepAs != "" && !id.IsDir() {
 		a.keep(a.transient.get(a.tx, id), v.KeepAs)
+	}
+	if v.Set&verbs.SetDetached != 0 && !id.IsDir() {
+		a.transient.get(a.tx, id).detach()
 	}
 	if v.Set&(setAtime|setAtimeNow) != 0 && !id.IsDir() {
 		if f := a.files.get(a.tx, id); f != nil {

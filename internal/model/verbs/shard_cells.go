@@ -35,7 +35,13 @@ func renameFields(v verb) protocols {
 // SetCtime is the bit of SetAttr.set that changes only the ctime.
 const SetCtime = 128
 
+// SetDetached is the bit of SetAttr.set by which a checkpoint's writer says that it lives on without a registration.
+const SetDetached = 256
+
 func attrFields(v verb) protocols {
+	if v.GetSetAttr().GetSet()&SetDetached != 0 {
+		return needs(wire.SilentWriterVersion, true)
+	}
 	return needs(wire.RenameCtimeVersion, v.GetSetAttr().GetSet()&SetCtime != 0)
 }
 

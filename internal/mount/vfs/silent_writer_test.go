@@ -51,3 +51,20 @@ func TestSilentWritersOutputIsArchived(t *testing.T) {
 		}
 	}
 }
+
+// The writer of a removed file has no registration. It was taken for dead, and its scratch file was retained.
+func TestUnlinkedFileIsNotArchived(t *testing.T) {
+	runWaiting(t, false, func(m *testFS) {
+		neighbor, h := m.open("neighbor", unix.O_WRONLY), m.open("f", unix.O_WRONLY)
+		m.writeAt(h, 0, strings.Repeat("x", 200_000))
+		m.ok(h.Fsync())
+		m.ok(m.Unlink(Caller{}, eggs.Root, "f"))
+		time.Sleep(time.Minute)
+		m.closeFile(neighbor)
+		time.Sleep(5 * time.Minute)
+		m.collect()
+		m.has("f", "")
+		m.closeFile(h)
+		m.leavesNothing()
+	})
+}
