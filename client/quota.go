@@ -148,3 +148,11 @@ func usageOf(a *Attr) quota.Usage {
 	}
 	return quota.Usage{Bytes: a.Size, Files: 1}
 }
+
+// Restore precedes a Resize for n bytes at an offset that are shared with an old version. They add no block, so the
+// limit stored does not refuse them.
+func (ch *Charge) Restore(offset, n int64) {
+	if ch != nil {
+		ch.file.Share(offset, n)
+	}
+}

@@ -58,8 +58,12 @@ func loginOf(t *testing.T, c *cluster.Cluster, bin string, flags ...string) logi
 	return login{t: t, c: c, top: top, mount: m.Dir, dir: m.Dir, path: "/"}
 }
 
-// home returns the login in a new directory of the owner and the group.
-func (l login) home(t *testing.T, path string) login {
+// home returns the login in a new directory of the owner and the group. It gets its tags before the mount can cache them.
+func (l login) home(t *testing.T, path string, tags ...string) login {
+	if len(tags) > 0 {
+		run(t, l.c, "mkdir", path)
+		run(t, l.c, append([]string{"policy", "set", path}, tags...)...)
+	}
 	l.t, l.dir, l.path = t, l.mount+path, path
 	sh(t, "install -d -o 2001 -g 3000 -m 2775 %s", l.dir)
 	return l
@@ -160,6 +164,8 @@ func usersGuide(l login) {
 	for _, command := range []string{"ls /", "policy set . quota=none", "policy set . files=99", "status --exit-code"} {
 		l.refused(owner, "eggs "+command, "for administrators", "Without a key")
 	}
+	l.refused(owner, "eggs --cluster 127.0.0.1:1 status", "needs a key")
+	l.refused(owner, "EGGS_KEY_FILE=/mistyped eggs df", "there is no key file /mistyped")
 	l.refused(owner, "eggs du /", "not on a mount")
 }
 
@@ -213,6 +219,12 @@ func undeleteWithoutKey(l login) {
 		l.refused(owner, "eggs undelete h", "file exists")
 		l.ok(owner, "cat d/f d/g h; ls -A d", "^new\nold\nnew\nf\ng\n$")
 		l.ok(owner, "eggs undelete --replace h; cat h; stat -c %a h", "\nold\n600\n$")
+		// The journal of a committed transaction must not come back, nor the rest of a failed restore.
+		const commit = "echo >db/d-journal; unlink db/d-journal; "
+		l.ok(owner, "mkdir db; echo >db/d; echo >db/notes; rm db/notes; "+commit+
+			"echo >db/.notes.46QWDZMRX3AF; unlink db/.notes.*; ln -s db via; eggs undelete -r via", "d-journal: not restored")
+		l.ok(owner, "ls -A db", "^d\nnotes\n$")
+		l.ok(owner, commit+"echo >db/d-wal; rm db/*; rmdir db; eggs undelete -r db &>/dev/null; ls -A db", "^d\nd-wal\nnotes\n$")
 		l.refused(owner, "eggs undelete never", "no version is kept")
 	}
 }
@@ -234,13 +246,19 @@ func oddNames(l login) {
 
 // checkpointsFillHome has the proportions of the installation guide.
 func checkpointsFillHome(l login) {
-	run(l.t, l.c, "policy", "set", l.path, "quota=10MiB", "stored=30MiB", "snapshot=7d")
+	l = l.home(l.t, "/limited", "quota=10MiB", "stored=30MiB", "snapshot=7d")
 	l.ok(owner, "mkdir run; for i in {1..100}; do dd if=/dev/zero of=run/ckpt bs=1M count=8 status=none || :; done",
 		"quota exceeded")
 	l.home(l.t, "/neighbour").ok(member, "head -c 8M /dev/zero >f")
-	l.await(`eggs du -s | grep -E ' (1[6-9]|2[0-9]|30) MiB +\.$'`)
+	l.await(`eggs du -s | grep -E ' 22 MiB +\.$'`)
 	l.ok(owner, "eggs df", `DELETED.*\n.* \d\d MiB +quota of`)
 	l.ok(owner, "eggs status", `of 30 MiB stored`, `run/ckpt: up to \d\d MiB in \d+ old versions, which expire from 2`)
+
+	for _, files := range []string{"write-once", "changeable"} { // a restored file takes no further space
+		l := l.home(l.t, "/restored-"+files, "stored=30MiB", "files="+files)
+		l.ok(owner, "head -c 20M /dev/urandom >f; rm f; eggs undelete f")
+		l.await(`eggs du -s | grep -E '^20 MiB .* 0 B '`)
+	}
 }
 
 func publicPage(l login) {

@@ -2,6 +2,7 @@ package raftshard
 
 import (
 	"eggsfs/eggs"
+	"eggsfs/internal/model/share"
 	"eggsfs/wire"
 )
 
@@ -201,6 +202,9 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 	to.reported = reportedDirTime(a, v.DirTime)
 	from.reported = to.reported
 	a.linkName(&to, made, dst)
+	if dst == nil && a.countsRetained() && src.Size >= share.MinVersion { // perhaps a copy of the deleted version
+		a.recountBefore(to.dir, to.name, a.now)
+	}
 	a.archiveRenamed(&from, src, to.name)
 	a.endName(&from, src, a.tick())
 	return a.renamed(to.reported, src), nil

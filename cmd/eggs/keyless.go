@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
@@ -42,15 +42,30 @@ func needsKey(what string, missing error) error {
 	return plainError{text, missing}
 }
 
+// needsKeyMark annotates the flags that a mount cannot serve.
+const needsKeyMark = "needs-key"
+
+// asksForKey reports whether a flag rules out that the command asks the mounts of this machine.
+func asksForKey(cmd *cobra.Command) (asks bool) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		asks = asks || f.Annotations[needsKeyMark] != nil || f.Name == "key-file" || f.Name == "cluster"
+	})
+	return asks
+}
+
 // runFunc is the RunE of a command.
 type runFunc = func(*cobra.Command, []string) error
 
 // withoutKey makes a command call run if the user has no key and has named none. keyFlags need a key.
 func (o *options) withoutKey(cmd *cobra.Command, run runFunc, keyFlags ...string) *cobra.Command {
+	for _, name := range keyFlags {
+		_ = cmd.Flags().SetAnnotation(name, needsKeyMark, []string{}) // the flag exists
+	}
 	withKey := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, a []string) error {
-		given := cmd.Flags().Changed
-		if o.missingKey() == nil || given("key-file") || slices.ContainsFunc(keyFlags, given) {
+		missing := o.missingKey()
+		mistyped := errors.Is(missing, eggs.NotExist) && variable("EGGS_KEY_FILE") != ""
+		if missing == nil || mistyped || asksForKey(cmd) {
 			return withKey(cmd, a)
 		}
 		return run(cmd, a)

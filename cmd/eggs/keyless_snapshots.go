@@ -74,7 +74,9 @@ func (m *mountVersions) addHistory(ctx context.Context, d *keyless.Dir) error {
 		if err != nil {
 			return err
 		}
-		m.add(d, v)
+		if v.State != history.Elsewhere || !keyless.IsDraft(v) {
+			m.add(d, v)
+		}
 	}
 	return nil
 }

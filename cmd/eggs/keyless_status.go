@@ -170,7 +170,7 @@ func (r *mountsReport) print() {
 	for _, m := range r.Mounts {
 		paths = append(paths, quoted(m.Path))
 	}
-	fmt.Fprintf(stdout, "%s: %s\n", r.Health, strings.Join(paths, ", "))
+	fmt.Fprintf(stdout, "%s; mounts asked: %s\n", r.Health, strings.Join(paths, ", "))
 	for _, p := range r.Problems {
 		fmt.Fprintf(stdout, "\n%s\n", p.What)
 		if p.Doing != "" {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/keyless"
@@ -33,7 +35,13 @@ func (o *options) undeleteOnMount(ctx context.Context, paths []string, r client.
 	for _, p := range paths {
 		last = keyless.Restored{}
 		removal, err := u.Run(ctx, p)
+		for _, skipped := range slices.Sorted(maps.Values(removal.Companions)) {
+			o.say("%s: not restored: an old journal or lock can harm its file, which exists", quoted(skipped))
+		}
 		switch {
+		case errors.Is(err, eggs.Quota):
+			advice := "see 'eggs status'; at the limit stored, your administrator can still restore it"
+			out.failed = append(out.failed, fmt.Errorf("%w: %s", err, advice))
 		case err != nil:
 			out.failed = append(out.failed, err)
 		case removal.Began != 0:
@@ -52,9 +60,9 @@ func (o *options) undeleteOnMount(ctx context.Context, paths []string, r client.
 
 func (o *options) describeRemoval(p string, r keyless.Removal) {
 	o.say("%s: the last removal began at %s", quoted(p), formatChangeTime(new(r.Began.Std().UTC())))
-	if r.Earlier > 0 {
-		o.say("%s deleted before that: to restore those, give --at a time from 'eggs snapshots'",
-			display.Count(r.Earlier, "entry"))
+	if r.Others > 0 {
+		o.say("%s deleted before that, or by other programs: name those, or give --at a time from 'eggs snapshots'",
+			display.Count(r.Others, "entry"))
 	}
 }
 

@@ -121,7 +121,7 @@ cluster (status, gc, …). Paths are absolute within the file system, without a 
 			if o.command = topLevel(cmd); !usesSettings(o.command) {
 				return nil
 			}
-			if o.command.Name() == "status" {
+			if o.command.Name() == "status" && !asksForKey(cmd) {
 				o.avoidSilentHome()
 			}
 			return o.applySettings(cmd.Flags().Changed)

@@ -50,6 +50,7 @@ func syncMount(path string) error {
 	if answer == nil || errors.Is(answer, unix.ENOTTY) { // an older mount knows only fsync(2)
 		return err
 	}
-	return fmt.Errorf("sync %s: %w: changes were lost or are not stored yet; the mount's log names them",
+	return fmt.Errorf("sync %s: %w: changes were lost or are not stored yet; "+
+		"compare them with their source, or see the mount's log",
 		quoted(path), answer)
 }

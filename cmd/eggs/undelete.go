@@ -55,9 +55,9 @@ one is. --lost replaces each lost file at or below PATH by its newest intact ver
 needed after the restore of an old backup.
 
 Without a key, undelete copies from .snapshot with your own rights. The copy belongs to you,
-and shares the blocks of a large file. -r without --at undoes the last removal: the deletions
-since the last pause of a minute, or of a second in which a file was written. It restores
-no policies.
+counts against your limits, and shares the blocks of a large file. -r without --at undoes
+the last removal: what one program has deleted without a pause. It restores no policies, and
+no journal or lock file of a file that exists.
 
 To restore from a named snapshot, use 'eggs snapshot restore'.
 

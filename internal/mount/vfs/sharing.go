@@ -108,7 +108,7 @@ func (h *Handle) CopyRange(c Caller, from *Handle, fromOff, off, n int64) (int64
 		return 0, eggs.Unsupported
 	}
 	defer f.settle(pagecache.Write)
-	return f.shareExtents(origin{c, h}, off, src, extents)
+	return f.shareExtents(origin{c, h}, off, src, extents, from.snapshot)
 }
 
 // content returns the published file that has all the bytes which the handle reads. Kind Unsupported if there is none.
@@ -135,7 +135,9 @@ func (h *Handle) content(off, n int64) (eggs.InodeID, error) {
 }
 
 // shareExtents is write for extents that follow each other in their source.
-func (f *file) shareExtents(by origin, off int64, src *share.Source, extents []share.Extent) (int64, error) {
+func (f *file) shareExtents(
+	by origin, off int64, src *share.Source, extents []share.Extent, restores bool,
+) (int64, error) {
 	f.io.Lock()
 	defer f.io.Unlock()
 	end := off + extents[len(extents)-1].End() - extents[0].Offset
@@ -144,6 +146,9 @@ func (f *file) shareExtents(by origin, off int64, src *share.Source, extents []s
 	}
 	if err := f.announceNow(); err != nil {
 		return 0, err
+	}
+	if restores && f.body.SharesAt(off) {
+		f.charge.Restore(off, end-off)
 	}
 	if err := f.admitContent(max(f.body.Size(), end)); err != nil {
 		return 0, err

@@ -57,7 +57,11 @@ func (u Undelete) Run(ctx context.Context, p string) (Removal, error) {
 func (r *restore) path(p string) error {
 	n, err := Find(r.ctx, p)
 	v, found := r.choose(n.Versions)
-	if info, failed := os.Lstat(p); failed == nil && info.IsDir() && r.As == "" {
+	stat := os.Lstat
+	if r.Recursive && v.To == 0 { // a symlink that has never been replaced stands for its directory
+		stat = os.Stat
+	}
+	if info, failed := stat(p); failed == nil && info.IsDir() && r.As == "" {
 		return r.intoExisting(p, n.Dir, v) // its parent need not be readable
 	}
 	switch {
@@ -73,7 +77,7 @@ func (r *restore) path(p string) error {
 		return &Error{"restore", p, eggs.Conflict, errMoved}
 	}
 	if r.Recursive && r.At == 0 && v.Target.IsDir() {
-		var t timeline
+		t := newTimeline()
 		t.addVersion(r.ctx, n.Dir, v)
 		r.removal = t.lastRemoval()
 	}
@@ -117,7 +121,7 @@ func (r *restore) intoExisting(p string, parent *Dir, old history.Item) error {
 	case r.At != 0:
 		r.entriesAt(Existing(p).At(r.At, ""), to)
 	default:
-		var t timeline
+		t := newTimeline()
 		t.add(r.ctx, Existing(p))
 		wasRemoved := hadName && old.State != history.Elsewhere
 		if wasRemoved {
@@ -125,7 +129,7 @@ func (r *restore) intoExisting(p string, parent *Dir, old history.Item) error {
 		}
 		r.removal = t.lastRemoval()
 		r.deletedBelow(to)
-		if wasRemoved && old.To >= r.removal.Began {
+		if wasRemoved && r.removal.includes(old) {
 			r.entriesOf(parent, old, to)
 		}
 	}
@@ -186,7 +190,7 @@ func (r *restore) entriesAt(from string, to *transfer.Folder) {
 // have changed during the removal.
 func (r *restore) deleted(d *Dir, to *transfer.Folder) (readable bool) {
 	err := eachDeleted(r.ctx, d, func(v history.Item) {
-		if v.To >= r.removal.Began {
+		if r.removal.includes(v) {
 			r.version(d, v, to, string(v.Name))
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -48,6 +49,9 @@ func (n *localNode) allowWrites(context.Context) error {
 func tempName(name string) string {
 	return "." + name[:min(len(name), longestPart)] + "." + rand.Text()[:12]
 }
+
+// IsTempName reports whether a name has the form of those under which files are copied.
+var IsTempName = regexp.MustCompile(`(?s)^\..+\.[A-Z2-7]{12}$`).MatchString
 
 // rename replaces a name by a temporary one, or removes that.
 func (n *localNode) rename(temp, name string) error {
