@@ -99,7 +99,7 @@ func (w *writer) chooseUpload() (uploadPath, erasure.Layout) {
 	l, err := erasure.Plan(size, s.class(size).Parity, s.cell())
 	switch {
 	case err != nil: // sendSpan reports it
-	case w.c.writeBehind != nil: // it uses no leased blocks, since a deferred link could not fall back
+	case w.c.writeBehind != nil && w.mayDeferLink():
 		if w.mayDeferUpload() {
 			return uploadDeferred, l
 		}
@@ -119,7 +119,7 @@ func (w *writer) mayLeaseBlocks(l erasure.Layout) bool {
 // mayDeferUpload reports whether write-behind can take the buffer, and will probably store it.
 func (w *writer) mayDeferUpload() bool {
 	data := w.content.buffered()
-	if len(data) > backlog.MaxFile || !w.mayDeferLink() {
+	if len(data) > backlog.MaxFile {
 		return false
 	}
 	w.mu.Lock()
@@ -165,6 +165,7 @@ func (w *writer) link(ctx context.Context) (replaced eggs.InodeID, err error) {
 			return 0, err
 		}
 		defer end()
+	case w.content.leased != nil: // the shard may refuse those blocks, and a deferred link could not fall back
 	case w.c.writeBehind != nil && w.mayDeferLink():
 		if replaced, deferred, err := w.deferLink(ctx, deferredUpload{}); deferred || err != nil {
 			return replaced, err

@@ -35,7 +35,7 @@ func (w *writer) mayDeferLink() bool {
 	defer w.mu.Unlock()
 	xattrs := w.storedXattrs()
 	onlyACL := len(xattrs) == 1 && xattrs[AccessACL] != nil // checkACL has accepted it
-	mayBeRejected := len(w.charged.policies.quotas) > 0 || len(xattrs) > 0 && !onlyACL || w.conditional()
+	mayBeRejected := w.charged.file.ShardMayRefuse(w.dir) || len(xattrs) > 0 && !onlyACL || w.conditional()
 	mayBeRejected = mayBeRejected || w.version != (versionOptions{}) || w.content.queue.Len() > 0
 	mayBeRejected = mayBeRejected || w.dir.IsAnchor() || w.needsCoordinator()
 	mayBeRejected = mayBeRejected || w.hasReservedName() && w.c.registrations.Acknowledge(w.dir, w.claim) == nil
@@ -45,6 +45,12 @@ func (w *writer) mayDeferLink() bool {
 // publishDeferred is uploadDeferred. Unless done is set, the caller must upload what is left and link the file. wmu is
 // held.
 func (w *writer) publishDeferred(ctx context.Context, l erasure.Layout) (replaced eggs.InodeID, done bool, err error) {
+	if w.charge(ctx, w.content.size(), false) != nil { // sendSpan reports it
+		return 0, false, nil
+	}
+	if err := w.charge(ctx, w.content.size(), true); err != nil {
+		return 0, true, err
+	}
 	admitted := w.c.writeBehind.admitUpload(ctx, l)
 	if admitted == nil {
 		return 0, false, nil
@@ -59,6 +65,9 @@ func (w *writer) publishDeferred(ctx context.Context, l erasure.Layout) (replace
 	replaced, deferred, err := w.deferLink(ctx, deferredUpload{admitted, l})
 	if !deferred {
 		admitted.Release(false)
+		if err == nil && w.mayLeaseBlocks(l) { // one commit, as without write-behind
+			return w.publishLeased(ctx, l)
+		}
 	}
 	return replaced, deferred || err != nil, err
 }

@@ -101,6 +101,9 @@ func (ch *Charge) follow(ctx context.Context, dir eggs.InodeID) error {
 func (ch *Charge) setPolicies(dir eggs.InodeID, f effective) {
 	ch.dir, ch.policies = dir, f
 	ch.file.Move(f.quotas)
+	if ch.c.writeBehind != nil && ch.anchor == 0 && !dir.IsAnchor() {
+		ch.file.WrittenBehindIn(dir)
+	}
 }
 
 // addLinkQuotas also counts the file in the quotas above the names that an anchor has now, except in that of resized.

@@ -150,6 +150,28 @@ func (c *Cache) refresh(ctx context.Context) {
 	c.refreshing = false
 }
 
+// includeUsageOf raises the last report to the usage of a directory below the quota, whose files take seconds to show
+// in its ancestors. It does nothing for 0, or if the request fails.
+func (c *Cache) includeUsageOf(ctx context.Context, below eggs.InodeID) {
+	if below == 0 || below == c.Dir {
+		return
+	}
+	linked := c.linkedNow()
+	r, err := c.source.Fetch(ctx, below)
+	if err != nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	used := &c.report.Used
+	if r.Used.Bytes > used.Bytes {
+		used.Bytes, c.reported.Bytes = r.Used.Bytes, linked.Bytes
+	}
+	if r.Used.Files > used.Files {
+		used.Files, c.reported.Files = r.Used.Files, linked.Files
+	}
+}
+
 // check fails if adding all would exceed the quota. held is the part of it that is already counted as open.
 func (c *Cache) check(all, held Usage) error {
 	c.mu.Lock()
@@ -177,10 +199,11 @@ var errClosed = eggs.E("client.Quota", eggs.Canceled, "the client is closed")
 // Check fails with Kind Quota if adding all would exceed one of the quotas. It refreshes a quota before it fails. Only
 // then does it call net, which returns all without what it replaces.
 func Check(ctx context.Context, quotas []*Cache, all Usage, net func() Usage) error {
-	return check(ctx, quotas, all, Usage{}, net)
+	return check(ctx, quotas, 0, all, Usage{}, net)
 }
 
-func check(ctx context.Context, quotas []*Cache, all, held Usage, net func() Usage) error {
+// check is Check for a file of which held is counted already. below is for includeUsageOf.
+func check(ctx context.Context, quotas []*Cache, below eggs.InodeID, all, held Usage, net func() Usage) error {
 	for _, c := range quotas {
 		if c.beginRefresh() && !c.source.Go(c.refresh) {
 			return errClosed
@@ -189,6 +212,7 @@ func check(ctx context.Context, quotas []*Cache, all, held Usage, net func() Usa
 			continue
 		}
 		c.refresh(ctx)
+		c.includeUsageOf(ctx, below)
 		all = net()
 		if err := c.check(all, held); err != nil {
 			return err

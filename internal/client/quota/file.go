@@ -12,6 +12,8 @@ import (
 type File struct {
 	IgnoreStored bool // see private.Create
 
+	dir eggs.InodeID // see WrittenBehindIn; 0: none
+
 	quotas   []*Cache
 	replaces Usage // of the file that has the name, as far as that is known
 	held     Usage // counted as open in quotas
@@ -27,8 +29,22 @@ type Replaced func(known Usage) Usage
 func (f *File) Move(quotas []*Cache) {
 	held, added := f.held, f.added
 	f.hold(Usage{}, 0)
-	f.quotas = quotas
+	f.quotas, f.dir = quotas, 0
 	f.hold(held, added)
+}
+
+// WrittenBehindIn names the file's directory until the next Move. All its quotas must contain that. Write-behind can
+// fill a small quota many times over before a report shows it, so a check that finds it full asks the directory too.
+func (f *File) WrittenBehindIn(dir eggs.InodeID) { f.dir = dir }
+
+// ShardMayRefuse reports whether a shard enforces one of the limits of a file in dir: the quota of that directory, or
+// any limit of a volume. Only clients enforce the others, so they cannot cost a file that was acknowledged.
+func (f *File) ShardMayRefuse(dir eggs.InodeID) bool {
+	return slices.ContainsFunc(f.quotas, func(c *Cache) bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.report.IsVolume || c.Dir == dir && (c.report.MaxBytes > 0 || c.report.MaxFiles > 0)
+	})
 }
 
 // Resize counts the file with size bytes, or fails with Kind Quota. It checks nothing unless the file grows.
@@ -55,7 +71,7 @@ func (f *File) BeforeLink(ctx context.Context, dir eggs.InodeID, size int64, rep
 }
 
 func (f *File) resize(ctx context.Context, quotas []*Cache, size int64, replaced Replaced) error {
-	err := check(ctx, quotas, f.growth(size), f.held, func() Usage {
+	err := check(ctx, quotas, f.dir, f.growth(size), f.held, func() Usage {
 		f.replaces = replaced(f.replaces)
 		return f.growth(size)
 	})

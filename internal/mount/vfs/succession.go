@@ -230,9 +230,11 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 	case !isRegular(newest):
 		// Most new files are neither locked nor appended to. They need no hidden attribute, and may be written behind.
 		plain := !locked && !f.changes.Appends()
+		// An exclusive name stays reserved until its link is committed. nameLease checks that the mount still has it.
+		mayDefer := plain && (!f.isExclusive() || f.lease.Exists())
 		next := &client.Succession{
 			First: f.node, New: f.isExclusive() || newest == nil && !f.claim.Now().Displaces(),
-			MayDefer: plain && !f.isExclusive(), Empties: true, SharedLocks: shared && !plain,
+			MayDefer: mayDefer, Empties: true, SharedLocks: shared && !plain,
 		}
 		if !next.New && f.isGuarded() {
 			return f.guard(next)

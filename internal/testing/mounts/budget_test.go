@@ -137,6 +137,7 @@ func TestBudget(t *testing.T) {
 	part("alone", func(b budget) { b.alone(false) })
 	part("write-behind", func(b budget) { b.alone(true) })
 	part("tar", budget.tar)
+	t.Run("home", budgetOfHome)
 	part("jobs", func(b budget) { b.jobs(false) })
 	part("jobs-write-behind", func(b budget) { b.jobs(true) })
 	part("together", budget.together)

@@ -151,6 +151,7 @@ func runScenario(
 		s.streams = seed%4 != 0
 		defer func() { err = s.end() }()
 		useBlocks(t, s.observer, seed)
+		useLimits(t, s.observer, seed, s.protocol)
 		for range 2 + s.rng.IntN(2) {
 			s.machines = append(s.machines, s.boot(s.rng.IntN(2) == 0))
 		}

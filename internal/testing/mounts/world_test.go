@@ -113,6 +113,7 @@ func run(t *testing.T, s uint64, p protocol) (history string, err error) {
 	bubble.Run(t, func(t *testing.T) {
 		t.Cleanup(capacity.Minimize()) // the scenarios have full caches
 		w := newWorld(t, s, p, &text)
+		useLimits(t, w.observer, s, p)
 		defer func() {
 			w.history.SetOutput(io.Discard)
 			w.cluster.Calm()
