@@ -68,7 +68,7 @@ func (c *Cable) open() error {
 	if err != nil {
 		return err
 	}
-	if c.tap, err = openTap(c.name()); err != nil {
+	if c.tap, err = openTap(c.name(), 0); err != nil {
 		return err
 	}
 	outer := c.n.portOfNode(c.node)
@@ -203,7 +203,8 @@ func (c *Cable) deliver(under <-chan frame, write func([]byte)) {
 	}
 }
 
-func openTap(name string) (*os.File, error) {
+// openTap makes a tap device. With offloads, which are TUN_F flags, each frame has a virtio header.
+func openTap(name string, offloads int) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("netns: /dev/net/tun: %w", err)
@@ -214,7 +215,13 @@ func openTap(name string) (*os.File, error) {
 		return nil, err
 	}
 	ifr.SetUint16(unix.IFF_TAP | unix.IFF_NO_PI)
-	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, ifr); err != nil {
+	if offloads != 0 {
+		ifr.SetUint16(ifr.Uint16() | unix.IFF_VNET_HDR)
+	}
+	if err = unix.IoctlIfreq(fd, unix.TUNSETIFF, ifr); err == nil && offloads != 0 {
+		err = unix.IoctlSetInt(fd, unix.TUNSETOFFLOAD, offloads)
+	}
+	if err != nil {
 		unix.Close(fd)
 		return nil, fmt.Errorf("netns: tap %s: %w", name, err)
 	}

@@ -37,6 +37,7 @@ type Network struct {
 	prefix string // of every name
 	subnet byte   // 10.213.subnet.0/24
 	cuts   cutRules
+	lan    *lan // nil: endpoints have a veth
 
 	releaseSubnet func()
 
@@ -142,8 +143,15 @@ func (n *Network) add(node int) error {
 	if _, err := run("", "ip", "netns", "add", ns); err != nil {
 		return err
 	}
+	addVeth := "link add " + outer + " type veth peer name " + inner
+	if n.lan != nil {
+		addVeth = ""
+		if err := n.addLine(outer, inner); err != nil {
+			return err
+		}
+	}
 	if err := batch(
-		"link add "+outer+" type veth peer name "+inner,
+		addVeth,
 		"link set "+outer+" master "+n.bridge(),
 		"link set "+outer+" up",
 		"link set "+inner+" netns "+ns,
@@ -174,6 +182,9 @@ func (n *Network) Plug(node int) error { return batch("link set " + n.portOfNode
 func (n *Network) Close() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.lan != nil {
+		n.lan.close()
+	}
 	remove := func(node int) {
 		_, _ = run("", "ip", "link", "del", n.portOfNode(node))
 		_, _ = run("", "ip", "netns", "del", n.namespace(node))
