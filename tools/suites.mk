@@ -11,7 +11,7 @@ jepsen: ## inject faults into real nodes and mounts, and check what clients saw 
 sim: DEFAULT = metadata
 sim: ## run a simulation or a model test with many seeds (10 minutes)
 bench: DEFAULT = standard
-bench: ## run the benchmarks (30 minutes)
+bench: ## run the benchmarks (about an hour, as root)
 long: DEFAULT = list
 long: ## run long tests with real programs, large trees or large clusters; needs SUITE
 
@@ -193,15 +193,15 @@ sim-years-mutants: #- plant known bugs in the handling of absent disks, corrupti
 sim-safety: #- check for RUNS (20) seeds that a healthy status means that all files are safe (a minute)
 	@for s in $$(seq $(or $(RUNS),20)); do EGGS_SEED=$$s $(GO) test ./internal/testing/whole -count=1 -run HealthyMeansSafe || exit 1; done
 
-bench-standard: build #- run the benchmarks against their targets; prints a table, writes bin/bench.json (30 minutes; BENCH_SHORT=1: 5)
+bench-standard: build #- run the benchmarks against their targets; prints a table, writes bin/bench.json (about an hour, as root; BENCH_SHORT=1: 6 minutes)
 	@tools/needs.sh fusermount3 ip git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench
 
 bench-large: build #- 100,000 and 1,000,000 files against 10,000: create and stat rates, memory of the servers (15 minutes)
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --million
 
-bench-peers: build #- compare a mount with go-fuse loopback, SeaweedFS, JuiceFS and CephFS (35 minutes; needs weed, juicefs, redis-server, Ceph)
-	@tools/needs.sh fusermount3 git tar
+bench-peers: build #- compare a mount with go-fuse loopback, SeaweedFS, JuiceFS and CephFS (over an hour, as root; needs weed, juicefs, redis-server, Ceph)
+	@tools/needs.sh fusermount3 ip git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --peers
 
 bench-s3: build #- compare eggss3 with versitygw over a folder and SeaweedFS's gateway (12 minutes; needs versitygw, weed)

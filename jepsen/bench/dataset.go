@@ -73,9 +73,7 @@ func (e *env) removeTrees(ctx context.Context, part string, s system) error {
 		return err
 	}
 	for _, t := range tasks(src, dir) {
-		if t.key == "rm" {
-			t.key, t.label = "trees", "rm -r of "+thousands(int64(3*e.treeDirs()*treeFiles))+" small files"
-			e.task(ctx, part, s, t, 1)
+		if t.key != "tar" && t.key != "cp" && t.key != "clone" {
 			continue
 		}
 		_, _, err := command(ctx, t.args)
@@ -83,6 +81,8 @@ func (e *env) removeTrees(ctx context.Context, part string, s system) error {
 			return err
 		}
 	}
+	all := src.tree.plus(src.tree).plus(src.clone).plus(size{dirs: 1})
+	e.task(ctx, part, s, task{key: "trees", label: "rm -r of three trees", size: all, args: []string{"rm", "-r", dir}})
 	return nil
 }
 

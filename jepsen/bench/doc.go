@@ -6,4 +6,6 @@
 // process. Jobs are the commands that people use, such as tar and git. CPU is that of all servers, the mount and this
 // process together. Short measurements are repeated, and the table shows the median. A measurement that fails becomes a
 // row that says why, and the others go on. All processes end with the run, and their data is removed.
+//
+// Compared file systems run as users install them: on several hosts, and EggsFS with TLS and in a home (home.go).
 package main

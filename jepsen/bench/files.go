@@ -104,6 +104,11 @@ func (e *env) directories(ctx context.Context, part string, r *running) error {
 				"--count", strconv.Itoa(d.count),
 			},
 		})
+		if r.moveHome != nil {
+			if err := r.moveHome("large-" + d.variant); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

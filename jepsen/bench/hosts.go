@@ -24,6 +24,8 @@ type running struct {
 	library *system // EggsFS only: its client library, which makes many files sooner than a mount
 	group   *group  // SeaweedFS only: its servers, and the address of the one with the names
 	filer   string
+
+	moveHome func(name string) error // moves what library has made to where mounts work; nil: it is there
 }
 
 // hosts lists the file systems in the order in which they are measured. Loopback's usual timeouts let the kernel
@@ -46,7 +48,7 @@ func (e *env) hosts() []host {
 		},
 		{"plain", "plain folder", "", few, e.plain},
 		{"seaweedfs", "SeaweedFS", "two copies, nothing synced", all, e.seaweed},
-		{"juicefs", "JuiceFS", "one copy, Redis synced each second", all, e.juice},
+		{"juicefs", "JuiceFS", "one copy on the client's disk, Redis synced each second", all, e.juice},
 		{"cephfs", "CephFS", "three synced replicas, ceph-fuse", all, e.ceph},
 	}
 }
@@ -58,19 +60,36 @@ func (e *env) compares(part, system string) bool {
 }
 
 // compare measures a part on each host that was asked for. One runs at a time, and has no files from before.
+// The jobs change what they measure, so each of their trials is such a run, and the hosts take turns.
 func (e *env) compare(ctx context.Context, name, title string, f func(context.Context, string, *running) error) {
-	for _, h := range e.hosts() {
-		if !e.wants(name) || !e.compares(name, h.system) || !slices.Contains(h.parts, name) || ctx.Err() != nil {
+	turns := e.hosts()
+	if name == "jobs" {
+		turns = slices.Repeat(turns, max(e.trials, 1))
+	}
+	failed := map[string]bool{}
+	for _, h := range turns {
+		wanted := e.wants(name) && e.compares(name, h.system) && slices.Contains(h.parts, name)
+		if !wanted || failed[h.label] || ctx.Err() != nil {
 			continue
 		}
 		e.rep.describe(h.label, h.about)
 		syscall.Sync() // what the one before has written is not this one's load
-		r, err := h.start(ctx)
-		if err == nil {
-			err = f(ctx, title, r)
-			r.end()
+		run := func() error {
+			r, err := h.start(ctx)
+			if err != nil {
+				return err
+			}
+			defer r.end()
+			return f(ctx, title, r)
+		}
+		var err error
+		if h.system == "plain" || h.system == "loopback" {
+			err = run()
+		} else {
+			err = e.onHosts(name, title, run)
 		}
 		if err != nil && ctx.Err() == nil {
+			failed[h.label] = true
 			e.rep.fail(title, h.label, "", err)
 		}
 	}
@@ -84,8 +103,24 @@ func (e *env) eggsMount(name, label string, flags ...string) func(context.Contex
 			return nil, err
 		}
 		l := c.viaLibrary()
-		mount := func() (system, func(), error) { return c.viaMount(name, label, flags...) }
-		return &running{mount: mount, end: c.close, library: &l}, nil
+		r, top := &running{end: c.close, library: &l}, ""
+		if e.inHome {
+			if err := c.makeHome(ctx); err != nil {
+				c.close()
+				return nil, err
+			}
+			top = home
+			r.moveHome = func(name string) error {
+				_, err := c.Eggs(ctx, "mv", "/"+name, home+"/"+name)
+				return err
+			}
+		}
+		r.mount = func() (system, func(), error) {
+			s, unmount, err := c.viaMount(name, label, flags...)
+			s.dir += top
+			return s, unmount, err
+		}
+		return r, nil
 	}
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -27,11 +29,46 @@ var treeSizes = []int{0, 200, 900, 3000, 9000}
 // source is what the jobs copy into a mounted directory. It is on the disk itself.
 type source struct {
 	archive, repo string
-	full          int // how many files are not empty
+	full          int  // how many files are not empty
+	tree, clone   size // of the archive, and of a clone with its .git
+}
+
+// size is that of a workload.
+type size struct{ files, dirs, bytes int64 }
+
+func (s size) plus(o size) size { return size{s.files + o.files, s.dirs + o.dirs, s.bytes + o.bytes} }
+
+func (s size) String() string {
+	return fmt.Sprintf("%s files in %s directories, %s", thousands(s.files), thousands(s.dirs),
+		quantity(float64(s.bytes)/1e6, "MB"))
+}
+
+// sizeOf counts a local tree. Counting on a mount would fill its caches.
+func sizeOf(top string) (s size, err error) {
+	err = filepath.Walk(top, func(_ string, info os.FileInfo, err error) error {
+		if err == nil && info.IsDir() {
+			s.dirs++
+		} else if err == nil {
+			s = s.plus(size{files: 1, bytes: info.Size()})
+		}
+		return err
+	})
+	return s, err
+}
+
+// chooseTree sets the number of files in the tree, unless that is "".
+func (e *env) chooseTree(files string) (err error) {
+	if files == "" {
+		return nil
+	}
+	if e.tree, err = strconv.Atoi(files); err != nil || e.tree <= 0 || e.tree%treeFiles != 0 {
+		return fmt.Errorf("--tree %s: must be a positive multiple of %d, the files of one directory", files, treeFiles)
+	}
+	return nil
 }
 
 // treeDirs is how many directories have files in them.
-func (e *env) treeDirs() int { return pick(e, 300, 30) }
+func (e *env) treeDirs() int { return cmp.Or(e.tree/treeFiles, pick(e, 300, 30)) }
 
 // source makes the archive and the repository when they are needed first.
 func (e *env) source(ctx context.Context) (*source, error) {
@@ -47,15 +84,24 @@ func (e *env) source(ctx context.Context) (*source, error) {
 	if err = errors.Join(err, f.Close(), os.Mkdir(s.repo, 0o755)); err != nil {
 		return nil, err
 	}
+	tree, clone := filepath.Join(e.dir, "tree"), filepath.Join(e.dir, "clone") // only to be counted
 	for _, args := range [][]string{
+		{"tar", "xf", s.archive, "-C", e.dir},
 		{"tar", "xf", s.archive, "-C", s.repo, "--strip-components=1"},
 		{"git", "-C", s.repo, "init", "-q"},
 		{"git", "-C", s.repo, "add", "-A"},
 		{"git", "-C", s.repo, "-c", "user.name=bench", "-c", "user.email=bench@localhost", "commit", "-qm", "files"},
+		{"git", "clone", "-q", s.repo, clone},
 	} {
 		if _, _, err := command(ctx, args); err != nil {
 			return nil, err
 		}
+	}
+	if s.tree, err = sizeOf(tree); err != nil {
+		return nil, err
+	}
+	if s.clone, err = sizeOf(clone); err != nil {
+		return nil, err
 	}
 	e.made = s
 	return s, nil
@@ -98,6 +144,8 @@ func writeTree(w io.Writer, dirs int) (full int, err error) {
 type task struct {
 	key, label string
 	args       []string
+	size       size
+	cold       bool               // it gets a new mount
 	again      bool               // it is also measured when it has just run
 	check      func([]byte) error // of what it printed
 }
@@ -117,21 +165,40 @@ func tasks(s *source, dir string) []task {
 		}
 		return nil
 	}
-	return []task{
+	listed := func(out []byte) error {
+		if n := int64(bytes.Count(out, []byte(".txt\n"))); n != s.tree.files {
+			return fmt.Errorf("ls has listed %d files of %d", n, s.tree.files)
+		}
+		return nil
+	}
+	copied, links := filepath.Join(dir, "copy"), filepath.Join(dir, "links")
+	all := []task{
 		{key: "tar", label: "tar x", args: []string{"tar", "xf", s.archive, "-C", dir}},
 		{
 			key: "find", label: "find", again: true, check: found,
 			args: []string{"find", tree, "-type", "f", "-size", "+0"},
 		},
 		{key: "du", label: "du", again: true, args: []string{"du", "-s", tree}},
-		{key: "cp", label: "cp -a", args: []string{"cp", "-a", tree, filepath.Join(dir, "copy")}},
-		{key: "clone", label: "git clone", args: []string{"git", "clone", "-q", "--no-hardlinks", s.repo, repo}},
+		{key: "cp", label: "cp -a", args: []string{"cp", "-a", tree, copied}},
+		{
+			key: "clone", label: "git clone", size: s.clone,
+			args: []string{"git", "clone", "-q", "--no-hardlinks", s.repo, repo},
+		},
 		{key: "status", label: "git status", again: true, check: clean, args: []string{"git", "-C", repo, "status"}},
-		{key: "rm", label: "rm -r", args: []string{"rm", "-r", dir}},
+		{key: "chmod", label: "chmod -R", args: []string{"chmod", "-R", "g+w", tree}},
+		{key: "link", label: "cp -al", args: []string{"cp", "-al", copied, links}},
+		{key: "ls", label: "cold ls -lR", cold: true, check: listed, args: []string{"ls", "-lR", tree}},
+		{key: "lslinks", label: "cold ls -lR of links", cold: true, check: listed, args: []string{"ls", "-lR", links}},
+		{key: "rm", label: "rm -r", size: s.tree.plus(s.clone), args: []string{"rm", "-r", tree, repo}},
+		{key: "rmlinks", label: "rm -r of links", size: s.tree.plus(s.tree), args: []string{"rm", "-r", links, copied}},
 	}
+	for i := range all {
+		all[i].size = cmp.Or(all[i].size, s.tree)
+	}
+	return all
 }
 
-// jobs measures each task once, in its turn. What only reads is then measured again, when the caches are warm.
+// jobs is one trial of each task, in its turn. What only reads is then measured again, when the caches are warm.
 func (e *env) jobs(ctx context.Context, part string, r *running) error {
 	src, err := e.source(ctx)
 	if err != nil {
@@ -141,52 +208,54 @@ func (e *env) jobs(ctx context.Context, part string, r *running) error {
 	if err != nil {
 		return err
 	}
-	defer unmount()
-	dir := filepath.Join(s.dir, "jobs")
-	if err := os.Mkdir(dir, 0o755); err != nil {
+	defer func() { unmount() }()
+	dir := func() string { return filepath.Join(s.dir, "jobs") }
+	if err := os.Mkdir(dir(), 0o755); err != nil {
 		return err
 	}
-	for _, t := range tasks(src, dir) {
+	for i, t := range tasks(src, dir()) {
 		if ctx.Err() != nil {
 			return nil
 		}
-		e.task(ctx, part, s, t, 1)
+		if t.cold {
+			unmount()
+			if s, unmount, err = r.mount(); err != nil {
+				unmount = func() {}
+				return err
+			}
+		}
+		t = tasks(src, dir())[i] // a new mount has another path
+		e.task(ctx, part, s, t)
 		if t.again {
 			t.key, t.label = t.key+".again", t.label+", again"
-			e.task(ctx, part, s, t, e.trials)
+			e.task(ctx, part, s, t)
 		}
 	}
-	return nil
+	return os.Remove(dir())
 }
 
-// task measures one command, some times, and adds a row, also when it fails.
-func (e *env) task(ctx context.Context, part string, s system, t task, times int) {
-	key, what := s.name+".jobs."+t.key, s.label+" "+t.label
-	row := Row{Key: key, Part: part, What: what, Unit: "s"}
-	var cpu []float64
-	for range times {
-		e.progressf("%s", what)
-		before, begin := ticks(s.pids()), time.Now()
-		out, used, err := command(ctx, t.args)
-		if err == nil {
-			err = syncDir(s.dir) // a mount that writes behind may not have sent all yet
-		}
-		took := time.Since(begin)
-		if err == nil && t.check != nil {
-			err = t.check(out)
-		}
-		if ctx.Err() != nil {
-			return // interrupted: finish says so
-		}
-		if err != nil {
-			e.rep.fail(part, what, key, err)
-			return
-		}
-		row.Values = append(row.Values, took.Seconds())
-		cpu = append(cpu, ticks(s.pids())-before+used.Seconds())
+// task measures one command, and adds that trial to its row, also when it fails.
+func (e *env) task(ctx context.Context, part string, s system, t task) {
+	trial := Row{Key: s.name + ".jobs." + t.key, Part: part, What: s.label + " " + t.label, Unit: "s"}
+	e.progressf("%s", trial.What)
+	before, begin := ticks(s.pids()), time.Now()
+	out, used, err := command(ctx, t.args)
+	if err == nil {
+		err = syncDir(s.dir) // a mount that writes behind may not have sent all yet
 	}
-	row.Note = "CPU " + quantity(median(cpu), "s")
-	e.rep.add(row)
+	trial.Values = []float64{time.Since(begin).Seconds()}
+	trial.cpu = []float64{ticks(s.pids()) - before + used.Seconds()}
+	if err == nil && t.check != nil {
+		err = t.check(out)
+	}
+	if ctx.Err() != nil {
+		return // interrupted: finish says so
+	}
+	if err != nil {
+		trial.Failed = strings.Join(strings.Fields(err.Error()), " ")
+	}
+	row := e.rep.addTrial(trial)
+	row.Note = fmt.Sprintf("%v; CPU %s", t.size, quantity(median(row.cpu), "s"))
 }
 
 func syncDir(path string) error {

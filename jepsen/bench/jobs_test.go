@@ -55,15 +55,20 @@ func TestJobs(t *testing.T) {
 	r, err := e.plain(t.Context())
 	require.NoError(t, err)
 	defer r.end()
-	require.NoError(t, e.jobs(t.Context(), "p", r))
+	for range e.trials {
+		require.NoError(t, e.jobs(t.Context(), "p", r))
+	}
+	if note := e.rep.find("plain.jobs.rmlinks").Note; !strings.HasPrefix(note, "600 files in 102 directories") {
+		t.Errorf("the size of two trees is %q", note)
+	}
 	var got []string
 	for _, row := range e.rep.Rows {
-		if row.Failed != "" || row.Values[0] <= 0 || strings.HasSuffix(row.Key, "again") != (len(row.Values) == 2) {
+		if row.Failed != "" || row.Values[0] <= 0 || len(row.Values) != e.trials {
 			t.Errorf("%+v", row)
 		}
 		got = append(got, strings.TrimPrefix(row.Key, "plain.jobs."))
 	}
-	const want = "tar find find.again du du.again cp clone status status.again rm"
+	const want = "tar find find.again du du.again cp clone status status.again chmod link ls lslinks rm rmlinks"
 	if strings.Join(got, " ") != want {
 		t.Errorf("measured were %v, want %s", got, want)
 	}
@@ -72,7 +77,6 @@ func TestJobs(t *testing.T) {
 		t.Errorf("left: %v, %v", left, err)
 	}
 
-	e.rep = &Report{}
 	for _, task := range tasks(e.made, s.dir) {
 		switch task.key {
 		case "find":
@@ -81,17 +85,18 @@ func TestJobs(t *testing.T) {
 			err = os.WriteFile(filepath.Join(s.dir, "repo", "d3", "s3", "f3.txt"), []byte("other"), 0o644)
 		}
 		require.NoError(t, err)
-		e.task(t.Context(), "p", s, task, 1)
+		e.task(t.Context(), "p", s, task)
 	}
 	for key, want := range map[string]string{
 		"plain.jobs.find": "find has found", "plain.jobs.status": "git has found changes",
+		"plain.jobs.ls": "ls has listed", "plain.jobs.lslinks": "ls has listed",
 	} {
 		if row := e.rep.find(key); row == nil || !strings.Contains(row.Failed, want) {
 			t.Errorf("%s: %+v, want %q", key, row, want)
 		}
 	}
-	if _, _, failed := e.rep.count(); failed != 2 {
-		t.Errorf("%d rows failed, want 2", failed)
+	if _, _, failed := e.rep.count(); failed != 4 {
+		t.Errorf("%d rows failed, want 4", failed)
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -24,6 +25,7 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
   --json FILE    the same as JSON (default: bench.json in --bin)
   --short        a fraction of the work (BENCH_SHORT=1)
   --trials N     trials of what is short; the median is shown (BENCH_TRIALS, default 3, with --short 1)
+  --tree N       files in the tree of the jobs, a multiple of 10 (BENCH_TREE, default 3000, with --short 300)
   --parts LIST   only these (BENCH_PARTS): start,idle,library,metrics,mount,list,jobs,dataset,large,slow,failover,
                  and on request s3, whose systems are eggss3, versitygw and seaweeds3
   --systems LIST the file systems that mount, list, jobs, dataset and large compare (BENCH_SYSTEMS):
@@ -37,6 +39,9 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
                  and upkeep, which adds scrub, repair and erase to them. The systems are hdd,noclass, and on request
                  flashlog,seaweedfs,cephfs
 
+mount, list, jobs, dataset and large need root: servers and clients are on different hosts, so blocks use TLS. In the
+first four, mounts work in a changeable home with a quota. In the first three, a round trip takes about 0.4 ms.
+
 weed, juicefs, redis-server, versitygw, ceph, ceph-mon, ceph-osd, ceph-mds and ceph-fuse are taken from PATH, or from
 variables such as BENCH_WEED and BENCH_REDIS_SERVER. If one is missing, its row says so.
 
@@ -49,6 +54,7 @@ type env struct {
 	dir      string // everything is in it, and it is removed
 	short    bool
 	trials   int
+	tree     int // files in the tree of the jobs; 0: the default
 	parts    []string
 	systems  []string // that are compared
 	chosen   bool     // systems is not the default
@@ -59,6 +65,7 @@ type env struct {
 	made     *source // what the jobs copy, once it is made
 
 	servers, clients place // of the daemons that this program starts itself
+	inHome           bool  // mounts of EggsFS work in a home directory
 }
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -82,6 +89,7 @@ func run(args []string) int {
 	out := f.String("json", "", "")
 	short := f.Bool("short", os.Getenv("BENCH_SHORT") != "", "")
 	trials := f.Int("trials", 0, "")
+	tree := f.String("tree", os.Getenv("BENCH_TREE"), "")
 	parts := f.String("parts", os.Getenv("BENCH_PARTS"), "")
 	systems := f.String("systems", os.Getenv("BENCH_SYSTEMS"), "")
 	million := f.Bool("million", false, "")
@@ -113,7 +121,7 @@ func run(args []string) int {
 	default:
 		err = e.choose(*parts, *systems, *peers)
 	}
-	if err != nil {
+	if err = cmp.Or(err, e.chooseTree(*tree)); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		return 2
 	}
@@ -209,8 +217,7 @@ func (e *env) all(ctx context.Context) {
 	e.part(ctx, "metrics", "Metrics", e.metrics)
 	e.compare(ctx, "mount", "Small files in a folder", e.files)
 	e.compare(ctx, "list", "Directories of 10,000 entries; cold lookups", e.lists)
-	files := thousands(int64(e.treeDirs() * treeFiles))
-	e.compare(ctx, "jobs", "What people do all day: "+files+" small files", e.jobs)
+	e.compare(ctx, "jobs", "What people do all day", e.jobs)
 	e.compare(ctx, "dataset", "Data sets", e.dataset)
 	e.compare(ctx, "large", fmt.Sprintf("Large files, %d MiB in all", e.largeSum()), e.large)
 	e.part(ctx, "slow", "Slow disks", e.slowDisk)

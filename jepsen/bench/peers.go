@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net"
 	"os"
@@ -220,12 +221,13 @@ func (e *env) juice(ctx context.Context) (r *running, err error) {
 			g.end()
 		}
 	}()
-	addr := fmt.Sprintf("127.0.0.1:%d", ports[0])
-	if err := g.serve(addr, redis, "--port", fmt.Sprint(ports[0]), "--dir", g.dir, "--bind", "127.0.0.1",
-		"--appendonly", "yes", "--appendfsync", "everysec"); err != nil {
+	addr := fmt.Sprintf("%s:%d", e.servers.ip(), ports[0])
+	password := rand.Text() // without one, Redis serves no other host
+	if err := g.serve(addr, redis, "--port", fmt.Sprint(ports[0]), "--dir", g.dir, "--bind", e.servers.ip(),
+		"--requirepass", password, "--appendonly", "yes", "--appendfsync", "everysec"); err != nil {
 		return nil, err
 	}
-	meta := "redis://" + addr + "/1"
+	meta := "redis://:" + password + "@" + addr + "/1"
 	format := []string{"--no-agent", "format", "--storage", "file", "--bucket", g.dir + "/data/", meta, "bench"}
 	if out, err := exec.CommandContext(ctx, program, format...).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("juicefs format: %w: %s", err, last(string(out), 300))

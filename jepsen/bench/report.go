@@ -21,6 +21,8 @@ type Row struct {
 	Note   string    `json:"note,omitempty"`
 	Failed string    `json:"failed,omitempty"` // why there are no values
 
+	cpu []float64 // seconds, of each trial of a job
+
 	Value   float64 `json:"value"` // the median, or the worst
 	Target  string  `json:"target,omitempty"`
 	Verdict string  `json:"verdict,omitempty"` // met, missed, or empty
@@ -49,6 +51,20 @@ type Report struct {
 func (r *Report) add(row Row) *Row {
 	r.Rows = append(r.Rows, &row)
 	return &row
+}
+
+// addTrial adds a row, or its values to the one with that key. One failed trial fails the row.
+func (r *Report) addTrial(trial Row) *Row {
+	row := r.find(trial.Key)
+	if row == nil {
+		row = r.add(trial)
+	} else {
+		row.Values, row.cpu = append(row.Values, trial.Values...), append(row.cpu, trial.cpu...)
+	}
+	if row.Failed = cmp.Or(row.Failed, trial.Failed); row.Failed != "" {
+		row.Values = nil
+	}
+	return row
 }
 
 // describe adds a line about a system to the head of the report, once.
@@ -125,7 +141,7 @@ func (r *Report) limit(t Target, unit string) (limit float64, text string, there
 	}
 	text = t.Op + " " + t.Label
 	if t.Times != 1 {
-		text = fmt.Sprintf("%s %g × %s", t.Op, t.Times, t.Label)
+		text = fmt.Sprintf("%s %.3g × %s", t.Op, t.Times, t.Label)
 	}
 	if t.Limit != 0 {
 		text += " + " + quantity(t.Limit, unit)

@@ -21,7 +21,10 @@ const (
 // slowDisk measures random reads, and a large file written, when all disks are well, and again when one of twelve is a
 // hundred times slower. That one is a file system of this process, with and without the delay.
 func (e *env) slowDisk(ctx context.Context, part string) (err error) {
-	c, err := e.prepare(cluster.Config{Nodes: 3, Args: []string{"--block-services", strconv.Itoa(slowDisks)}})
+	c, err := e.prepare(cluster.Config{
+		Nodes: 3, Args: []string{"--block-services", strconv.Itoa(slowDisks)},
+		Network: true, // for TLS
+	})
 	if err != nil {
 		return err
 	}

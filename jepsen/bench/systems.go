@@ -26,7 +26,7 @@ type rig struct {
 
 // cluster starts nodes in a directory of their own and waits until they are ready.
 func (e *env) cluster(ctx context.Context, nodes int) (*rig, error) {
-	c, err := e.prepare(cluster.Config{Nodes: nodes})
+	c, err := e.prepare(cluster.Config{Nodes: nodes, In: e.servers.net})
 	if err == nil {
 		err = c.Start(ctx)
 	}

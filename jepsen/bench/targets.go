@@ -47,6 +47,11 @@ var targets = []Target{
 	peers("behind.1k.16.create", 3, "1k.16.create"),
 	peers("behind.1k.16.unlink", 3, "1k.16.unlink"),
 	{Key: "behind.1k.1.create:p50", Op: "≤", Times: 2, Of: "loopback.1k.1.create:p50", Label: "loopback"},
+	asFastAsJuiceFS("behind", "tar", 4),
+	asFastAsJuiceFS("behind", "clone", 2.5),
+	asFastAsJuiceFS("behind", "chmod", 3),
+	asFastAsJuiceFS("mount", "link", 0.35),
+	asFastAsJuiceFS("mount", "lslinks", 0.6),
 	asked("mount.jobs.find.again", "≤", 1.5, "jobs.find.again"),
 	asked("mount.jobs.du.again", "≤", 1.5, "jobs.du.again"),
 	asked("mount.jobs.status.again", "≤", 1.5, "jobs.status.again"),
@@ -117,6 +122,11 @@ func peers(key string, times float64, what string) Target {
 		Key: key, Op: "≥", Times: times, Of: "seaweedfs." + what, Or: "juicefs." + what, Higher: true,
 		Label: "the better peer",
 	}
+}
+
+// asFastAsJuiceFS wants a job to run at some times the speed of JuiceFS.
+func asFastAsJuiceFS(system, job string, speed float64) Target {
+	return Target{Key: system + ".jobs." + job, Op: "≤", Times: 1 / speed, Of: "juicefs.jobs." + job, Label: "JuiceFS"}
 }
 
 // asked compares with a loopback that the kernel asks about each name.

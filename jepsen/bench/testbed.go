@@ -36,8 +36,10 @@ func (p place) within(f func() error) error {
 }
 
 // testbed gives the servers and the clients that are started from now on a network namespace each.
-func (e *env) testbed() error {
-	network, err := netns.NewNetwork()
+func (e *env) testbed() error { return e.testbedOn(netns.NewNetwork) }
+
+func (e *env) testbedOn(newNetwork func() (*netns.Network, error)) error {
+	network, err := newNetwork()
 	if err != nil {
 		return err
 	}

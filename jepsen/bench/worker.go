@@ -56,7 +56,7 @@ func (e *env) workFor(ctx context.Context, limit time.Duration, s system, args .
 	cmd.WaitDelay = 10 * time.Second
 	var out, progressf bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &progressf
-	if err := cmd.Run(); err != nil {
+	if err := e.clients.within(cmd.Run); err != nil {
 		return nil, fmt.Errorf("eggs bench %s: %w: %s", strings.Join(args, " "), err, last(progressf.String(), 300))
 	}
 	var results []result

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"eggsfs/jepsen/netns"
+)
+
+const (
+	home         = "/home/anna"
+	lanRoundTrip = 400 * time.Microsecond // as between the machines of a small site
+)
+
+// Parts by where they run. Those that move many bytes get no delay, since its copies would take the servers' CPU time.
+var (
+	inHome = []string{"mount", "list", "jobs", "dataset"}
+	onLAN  = []string{"mount", "list", "jobs"}
+)
+
+// makeHome runs the commands of docs/guide/install.md.
+func (c *rig) makeHome(ctx context.Context) error {
+	for _, args := range []string{
+		"mkdir -p " + home,
+		"policy set " + home + " quota=100GiB stored=300GiB",
+		"policy set /home files=changeable snapshot=7d",
+	} {
+		if _, err := c.Eggs(ctx, strings.Fields(args)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// onHosts calls f with servers and clients on different hosts. So blocks use TLS, which they do not on loopback.
+func (e *env) onHosts(part, title string, f func() error) error {
+	newNetwork, delayed := netns.NewNetwork, slices.Contains(onLAN, part)
+	if delayed {
+		newNetwork = netns.NewLAN
+	}
+	outer := e.undo
+	e.undo, e.inHome = nil, slices.Contains(inHome, part)
+	defer func() {
+		e.Close()
+		e.undo, e.inHome, e.servers, e.clients = outer, false, place{}, place{}
+	}()
+	if err := e.testbedOn(newNetwork); err != nil {
+		return fmt.Errorf("make the hosts of part %s: %w", part, err)
+	}
+	if delayed {
+		got, err := e.servers.net.SetRoundTrip(e.clients.endpoint, e.servers.endpoint, lanRoundTrip)
+		if err != nil {
+			return err
+		}
+		e.rep.addTrial(Row{
+			Key: "network." + part, Part: title, What: "round trip between idle hosts", Unit: "ms",
+			Values: []float64{got.Seconds() * 1000},
+		})
+	}
+	return f()
+}
