@@ -375,6 +375,9 @@ type Attr struct {
 	Successor     uint64           `protobuf:"fixed64,30,opt,name=successor,proto3" json:"successor,omitempty"`                            // the version that has inherited its attributes
 	Sealed        bool             `protobuf:"varint,31,opt,name=sealed,proto3" json:"sealed,omitempty"`                                   // the coordinator is passing its attributes on, or to it
 	EarlierAccess []*EarlierAccess `protobuf:"bytes,32,rep,name=earlier_access,json=earlierAccess,proto3" json:"earlier_access,omitempty"` // oldest first. Only where a Stat asks for them. Since version 27
+	// Of a file without hard links: the directory of its shard whose exclusive lease a Stat of it recalls, or 0. That
+	// usually has its name. Since version 28.
+	Home          uint64 `protobuf:"fixed64,33,opt,name=home,proto3" json:"home,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -631,6 +634,13 @@ func (x *Attr) GetEarlierAccess() []*EarlierAccess {
 		return x.EarlierAccess
 	}
 	return nil
+}
+
+func (x *Attr) GetHome() uint64 {
+	if x != nil {
+		return x.Home
+	}
+	return 0
 }
 
 // EarlierAccess has what an inode allowed at least, from since until the next one's, or until Attr.access_changed.
@@ -2406,7 +2416,7 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x03uid\x18\x03 \x01(\rH\x00R\x03uid\x88\x01\x01\x12\x18\n" +
 	"\aprogram\x18\x04 \x01(\tR\aprogram\x12\x10\n" +
 	"\x03job\x18\x05 \x01(\tR\x03jobB\x06\n" +
-	"\x04_uid\"\xf5\a\n" +
+	"\x04_uid\"\x89\b\n" +
 	"\x04Attr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2441,7 +2451,8 @@ const file_wire_common_proto_rawDesc = "" +
 	"\ahistory\x18\x1d \x01(\v2\x16.eggs.wire.AttrHistoryR\ahistory\x12\x1c\n" +
 	"\tsuccessor\x18\x1e \x01(\x06R\tsuccessor\x12\x16\n" +
 	"\x06sealed\x18\x1f \x01(\bR\x06sealed\x12?\n" +
-	"\x0eearlier_access\x18  \x03(\v2\x18.eggs.wire.EarlierAccessR\rearlierAccess\x1a9\n" +
+	"\x0eearlier_access\x18  \x03(\v2\x18.eggs.wire.EarlierAccessR\rearlierAccess\x12\x12\n" +
+	"\x04home\x18! \x01(\x06R\x04home\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"o\n" +

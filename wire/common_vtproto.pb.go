@@ -269,6 +269,14 @@ func (m *Attr) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Home != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Home))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x89
+	}
 	if len(m.EarlierAccess) > 0 {
 		for iNdEx := len(m.EarlierAccess) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.EarlierAccess[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -2279,6 +2287,9 @@ func (m *Attr) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.Home != 0 {
+		n += 10
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4313,6 +4324,16 @@ func (m *Attr) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 33:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Home", wireType)
+			}
+			m.Home = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Home = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -5783,6 +5783,7 @@ type SetAttr struct {
 	// unfinished version of the name. set must not be 0. Since version 24.
 	KeepAs        string `protobuf:"bytes,11,opt,name=keep_as,json=keepAs,proto3" json:"keep_as,omitempty"`
 	MovedTo       uint64 `protobuf:"fixed64,12,opt,name=moved_to,json=movedTo,proto3" json:"moved_to,omitempty"` // the directory to which a linked file has been moved. set must not be 0. Since version 25
+	Counted       bool   `protobuf:"varint,13,opt,name=counted,proto3" json:"counted,omitempty"`                 // it counts in the file's AttrHistory although it has a ctime. Since version 28
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5899,6 +5900,13 @@ func (x *SetAttr) GetMovedTo() uint64 {
 		return x.MovedTo
 	}
 	return 0
+}
+
+func (x *SetAttr) GetCounted() bool {
+	if x != nil {
+		return x.Counted
+	}
+	return false
 }
 
 // NoteReads advances the access times of files, if they are a day old. It changes nothing else, and ignores unknown ids.
@@ -9613,7 +9621,7 @@ type ShardQuery struct {
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"`         // the caller, as in ShardRequest; 0: it has no leases
 	Confinement   *Confinement       `protobuf:"bytes,26,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
-	Client        uint64             `protobuf:"fixed64,32,opt,name=client,proto3" json:"client,omitempty"`         // of a Lookup or ReadDir, as in Browse. Since version 20
+	Client        uint64             `protobuf:"fixed64,32,opt,name=client,proto3" json:"client,omitempty"`         // of a Lookup, a ReadDir or a Stat with lease, as in Browse. Since version 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10887,6 +10895,8 @@ type Stat struct {
 	Epoch         uint64 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // as in Lookup
 	Presences     bool   `protobuf:"varint,4,opt,name=presences,proto3" json:"presences,omitempty"`                              // fill those of directories. It recalls no lease, so other attributes may be out of date
 	EarlierAccess bool   `protobuf:"varint,5,opt,name=earlier_access,json=earlierAccess,proto3" json:"earlier_access,omitempty"` // fill those of the attributes. Since version 27
+	// Since version 28.
+	Lease         bool `protobuf:"varint,6,opt,name=lease,proto3" json:"lease,omitempty"` // the ids are at most 512 anchors and moved files, to be leased to ShardQuery.holder. It excludes 2 to 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10956,9 +10966,18 @@ func (x *Stat) GetEarlierAccess() bool {
 	return false
 }
 
+func (x *Stat) GetLease() bool {
+	if x != nil {
+		return x.Lease
+	}
+	return false
+}
+
 type Attrs struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Attrs         []*Attr                `protobuf:"bytes,1,rep,name=attrs,proto3" json:"attrs,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Attrs []*Attr                `protobuf:"bytes,1,rep,name=attrs,proto3" json:"attrs,omitempty"` // in order; id 0 where there is none
+	// Instead of attrs, for Stat.lease. A file is like a directory without entries. Empty where there is no inode.
+	Leased        []*Browsed `protobuf:"bytes,2,rep,name=leased,proto3" json:"leased,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10996,6 +11015,13 @@ func (*Attrs) Descriptor() ([]byte, []int) {
 func (x *Attrs) GetAttrs() []*Attr {
 	if x != nil {
 		return x.Attrs
+	}
+	return nil
+}
+
+func (x *Attrs) GetLeased() []*Browsed {
+	if x != nil {
+		return x.Leased
 	}
 	return nil
 }
@@ -15494,7 +15520,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"3\n" +
 	"\x05Scrap\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
-	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"\xa6\x02\n" +
+	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"\xc0\x02\n" +
 	"\aSetAttr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -15509,7 +15535,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"if_current\x18\n" +
 	" \x01(\v2\x14.eggs.wire.IfCurrentR\tifCurrent\x12\x17\n" +
 	"\akeep_as\x18\v \x01(\tR\x06keepAs\x12\x19\n" +
-	"\bmoved_to\x18\f \x01(\x06R\amovedTo\"5\n" +
+	"\bmoved_to\x18\f \x01(\x06R\amovedTo\x12\x18\n" +
+	"\acounted\x18\r \x01(\bR\acounted\"5\n" +
 	"\tNoteReads\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\x06R\x05files\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\",\n" +
@@ -15911,15 +15938,17 @@ const file_wire_shard_proto_rawDesc = "" +
 	" \x01(\x03R\x06origin\x126\n" +
 	"\vobject_lock\x18\v \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
 	"objectLock\x12\x16\n" +
-	"\x06anchor\x18\f \x01(\x06R\x06anchor\"\x83\x01\n" +
+	"\x06anchor\x18\f \x01(\x06R\x06anchor\"\x99\x01\n" +
 	"\x04Stat\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x1c\n" +
 	"\tpresences\x18\x04 \x01(\bR\tpresences\x12%\n" +
-	"\x0eearlier_access\x18\x05 \x01(\bR\rearlierAccess\".\n" +
+	"\x0eearlier_access\x18\x05 \x01(\bR\rearlierAccess\x12\x14\n" +
+	"\x05lease\x18\x06 \x01(\bR\x05lease\"Z\n" +
 	"\x05Attrs\x12%\n" +
-	"\x05attrs\x18\x01 \x03(\v2\x0f.eggs.wire.AttrR\x05attrs\"\xcf\x01\n" +
+	"\x05attrs\x18\x01 \x03(\v2\x0f.eggs.wire.AttrR\x05attrs\x12*\n" +
+	"\x06leased\x18\x02 \x03(\v2\x12.eggs.wire.BrowsedR\x06leased\"\xcf\x01\n" +
 	"\aReadDir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x14\n" +
@@ -16731,49 +16760,50 @@ var file_wire_shard_proto_depIdxs = []int32{
 	126, // 235: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
 	188, // 236: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
 	176, // 237: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	115, // 238: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	176, // 239: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	115, // 240: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 241: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	204, // 242: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	124, // 243: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	176, // 244: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	205, // 245: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	186, // 246: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	126, // 247: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	128, // 248: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	39,  // 249: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	128, // 250: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
-	128, // 251: eggs.wire.TransientFiles.idle:type_name -> eggs.wire.TransientFile
-	188, // 252: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	197, // 253: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	182, // 254: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	131, // 255: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	176, // 256: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	176, // 257: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	141, // 258: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	141, // 259: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	195, // 260: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	144, // 261: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	43,  // 262: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	146, // 263: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
-	147, // 264: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
-	147, // 265: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
-	151, // 266: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
-	156, // 267: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	206, // 268: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 269: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	89,  // 270: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	167, // 271: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 272: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	170, // 273: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	171, // 274: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	174, // 275: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	276, // [276:276] is the sub-list for method output_type
-	276, // [276:276] is the sub-list for method input_type
-	276, // [276:276] is the sub-list for extension type_name
-	276, // [276:276] is the sub-list for extension extendee
-	0,   // [0:276] is the sub-list for field type_name
+	121, // 238: eggs.wire.Attrs.leased:type_name -> eggs.wire.Browsed
+	115, // 239: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	176, // 240: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	115, // 241: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 242: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	204, // 243: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	124, // 244: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	176, // 245: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	205, // 246: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	186, // 247: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	126, // 248: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	128, // 249: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	39,  // 250: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	128, // 251: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
+	128, // 252: eggs.wire.TransientFiles.idle:type_name -> eggs.wire.TransientFile
+	188, // 253: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	197, // 254: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	182, // 255: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	131, // 256: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	176, // 257: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	176, // 258: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	141, // 259: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	141, // 260: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	195, // 261: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	144, // 262: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	43,  // 263: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	146, // 264: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
+	147, // 265: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
+	147, // 266: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
+	151, // 267: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	156, // 268: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	206, // 269: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 270: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	89,  // 271: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	167, // 272: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 273: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	170, // 274: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	171, // 275: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	174, // 276: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	277, // [277:277] is the sub-list for method output_type
+	277, // [277:277] is the sub-list for method input_type
+	277, // [277:277] is the sub-list for extension type_name
+	277, // [277:277] is the sub-list for extension extendee
+	0,   // [0:277] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
