@@ -213,7 +213,7 @@ func (f *fileSystem) ReadDir(cancel <-chan struct{}, in *gofuse.ReadIn, out *gof
 	return f.readDir(cancel, in, out.AddDirEntry, nil, nil)
 }
 
-// readDirPlus lists names with their attributes, except at a past time, where each would cost a lookup. It returns the
+// readDirPlus lists names with their attributes, except at a past time: see listedFiles. It returns the
 // entries that count as lookups.
 func (f *fileSystem) readDirPlus(
 	cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList,

@@ -83,7 +83,8 @@ type snapshotKey struct {
 
 // snapshotNodes are the nodes below .snapshot directories that the kernel knows.
 type snapshotNodes struct {
-	root *snapshotNode // the mount point, in a mount of a named snapshot
+	root   *snapshotNode // the mount point, in a mount of a named snapshot
+	listed listedFiles
 
 	mu     sync.Mutex
 	last   uint64
@@ -233,19 +234,23 @@ func (f *fileSystem) replySnapshot(ctx context.Context, out *gofuse.EntryOut, n 
 	if err != nil {
 		return err
 	}
-	f.encodeSnapshot(&out.Attr, n, &a)
+	f.replySnapshotAttr(out, n, &a, snapshotTimeout)
+	return nil
+}
+
+// replySnapshotAttr is replySnapshot for attributes that are at hand, and valid for the time left.
+func (f *fileSystem) replySnapshotAttr(out *gofuse.EntryOut, n *snapshotNode, a *client.Attr, left time.Duration) {
+	f.encodeSnapshot(&out.Attr, n, a)
 	out.NodeId, out.Generation = f.snapshots.put(n), 1
 	f.volumes.note(f.inode(out.NodeId), a.Volume)
-	out.SetEntryTimeout(snapshotTimeout)
-	out.SetAttrTimeout(snapshotTimeout)
-	return nil
+	out.SetEntryTimeout(left)
+	out.SetAttrTimeout(left)
 }
 
 // lookupSnapshot finds a name below a snapshot node, or the .snapshot directory of an ordinary one.
 func (f *fileSystem) lookupSnapshot(ctx context.Context, in *gofuse.InHeader, name string, out *gofuse.EntryOut) error {
 	var next *snapshotNode
 	var err error
-	limit := snapshotTimeout
 	switch n := f.snapshots.get(in.NodeId); {
 	case !f.inSnapshot(in.NodeId):
 		dir := f.inode(in.NodeId)
@@ -259,21 +264,32 @@ func (f *fileSystem) lookupSnapshot(ctx context.Context, in *gofuse.InHeader, na
 	case n.tree == nil:
 		next, err = f.pastTime(n, in.NodeId, name)
 	default:
-		var e client.Entry
-		e, err = f.lookupBelow(ctx, n, name)
-		if limit, err = f.checkPastLookup(ctx, in, name, e.Attr, err); err == nil {
-			next = n.child(in.NodeId, &e)
-		}
-		if n.view != nil && eggs.KindOf(err) == eggs.NotExist {
-			out.SetEntryTimeout(snapshotTimeout) // node 0 says that the name is absent
-			return nil
-		}
+		return f.replyBelow(ctx, in, n, name, out)
+	}
+	if err != nil {
+		return err
+	}
+	return f.replySnapshot(ctx, out, next)
+}
+
+// replyBelow is lookupSnapshot in a directory of a past time or a named snapshot.
+func (f *fileSystem) replyBelow(
+	ctx context.Context, in *gofuse.InHeader, dir *snapshotNode, name string, out *gofuse.EntryOut,
+) (err error) {
+	e, age, listed := f.snapshots.listed.take(in.NodeId, name)
+	if listed {
+		err = f.vfs.CheckEnter(dir.id)
+	} else {
+		e, err = f.lookupBelow(ctx, dir, name)
+	}
+	limit, err := f.checkPastLookup(ctx, in, name, e.Attr, err)
+	if dir.view != nil && eggs.KindOf(err) == eggs.NotExist {
+		out.SetEntryTimeout(snapshotTimeout) // node 0 says that the name is absent
+		return nil
 	}
 	if err == nil {
-		err = f.replySnapshot(ctx, out, next)
-	}
-	if limit < snapshotTimeout {
-		out.SetEntryTimeout(limit)
+		f.replySnapshotAttr(out, dir.child(in.NodeId, &e), e.Attr, snapshotTimeout-age)
+		out.SetEntryTimeout(min(limit, snapshotTimeout-age))
 	}
 	return err
 }

@@ -42,9 +42,12 @@ func (l *snapshotListing) list(ctx context.Context, after uint64) (page []snapsh
 		page, err = l.timesAndSnapshots(ctx)
 		return slices.DeleteFunc(page, func(e snapshotEntry) bool { return e.Cursor <= after }), true, err
 	}
+	asked := time.Now()
 	entries, _, end, err := l.dir.tree.ReadDir(ctx, l.dir.id, after, vfs.FirstPage, true)
 	if l.dir.view != nil {
 		err = l.dir.view.Explain(ctx, err)
+	} else {
+		l.fs.snapshots.listed.add(l.node, entries, asked)
 	}
 	for _, e := range entries {
 		page = append(page, snapshotEntry{e, l.dir.child(l.node, &e)})
