@@ -52,11 +52,11 @@ type Client struct {
 	spans   *spanCache                     // nil without Config.Cache
 	scans   lru.Cache[eggs.InodeID, *scan] // by directory
 
-	wholeReads   atomic.Int32   // consecutive files of up to wholeFile bytes that were read from start to end
-	wholeStreams atomic.Int32   // the same for larger files
-	stopsEarly   atomic.Bool    // the last large file of which earlyRun bytes were read was not read whole
-	inOrder      [2]atomic.Bool // the last directory was read in order: by hash, by name
-	walking      atomic.Bool    // a treeWalk is running
+	wholeReads   atomic.Int32          // consecutive files of up to wholeFile bytes that were read from start to end
+	wholeStreams atomic.Int32          // the same for larger files
+	stopsEarly   atomic.Bool           // the last large file of which earlyRun bytes were read was not read whole
+	inOrder      [sortKeys]atomic.Bool // the last directory was read in that order
+	walking      atomic.Bool           // a treeWalk is running
 
 	mu         sync.Mutex
 	readers    map[*Reader]struct{}

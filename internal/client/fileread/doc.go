@@ -31,10 +31,10 @@
 //
 // # Prefetching
 //
-// When a program reads the files of a directory in the order of its listing or of their names, the next 8 to 32 are
-// fetched in the background (scan.go, prefetch.go). Only a listing that is in the lease cache is used. Near its end the
-// next directory is listed. Once the program goes on to another directory in the same order, up to four directories
-// and their first files are fetched ahead of it (tree.go).
+// When a program reads the files of a directory in the order of its listing, of their names or of their inode numbers,
+// the next 8 to 32 are fetched in the background (scan.go, prefetch.go). Only a listing that is in the lease cache is
+// used. Near its end the next directory is listed. Once the program goes on to another directory in the same order, up
+// to four directories and their first files are fetched ahead of it (tree.go).
 //
 // While files are being read to their ends, in any order, a mount also has each fetched when it is opened, ahead of its
 // first read (Anticipate).

@@ -1,6 +1,7 @@
 package fileread
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -30,7 +31,8 @@ const (
 type Listed struct {
 	Name string
 	ID   eggs.InodeID
-	Size int64 // negative: unknown
+	Ino  uint64 // the inode number that programs see
+	Size int64  // negative: unknown
 }
 
 // prefetchable reports whether a file of that size is prefetched. Other files neither continue nor end a scan.
@@ -50,8 +52,17 @@ func indexOf(entries []Listed, id eggs.InodeID) int {
 	return slices.IndexFunc(entries, func(e Listed) bool { return e.ID == id })
 }
 
-// scan detects a program that reads the files of one directory in the order of its listing, as tar and cp do, or in the
-// order of their names. It then prefetches the next ones.
+// sortKey is an order in which programs read a directory.
+type sortKey int
+
+const (
+	byHash sortKey = iota // as it is listed: tar, grep -r
+	byName                // rsync, shell patterns
+	byIno                 // cp
+	sortKeys
+)
+
+// scan detects a program that reads the files of one directory in order. It then prefetches the next ones.
 type scan struct {
 	c   *Client
 	dir eggs.InodeID
@@ -61,11 +72,11 @@ type scan struct {
 	current *Reader                // of the last file, of any size
 	name    string                 // of the last file
 	recent  [smallRun]eggs.InodeID // the last files, the newest last
-	orders  [2]order               // by hash and by name
+	orders  [sortKeys]order
 
 	following []Listed       // the files of the order that the program follows; nil: none
 	at, next  int            // in following: the furthest file that was opened, and the first that is not prefetched
-	byName    bool           // the order of following
+	key       sortKey        // the order of following
 	ahead     int            // files that may be prefetched
 	inTree    bool           // the program has read the previous directory in the same order
 	walked    bool           // see walkAhead
@@ -117,7 +128,9 @@ func (s *scan) opened(r *Reader, name string) {
 	if id == s.recent[smallRun-1] {
 		return
 	}
-	for i, ascends := range [...]bool{eggs.NameHash(name) > eggs.NameHash(s.name), name > s.name} {
+	for i, ascends := range [sortKeys]bool{
+		byHash: eggs.NameHash(name) > eggs.NameHash(s.name), byName: name > s.name, byIno: id > s.recent[smallRun-1],
+	} {
 		if !ascends {
 			s.orders[i].run = 0
 		}
@@ -129,7 +142,7 @@ func (s *scan) opened(r *Reader, name string) {
 		s.follow(id)
 	}
 	for i := 0; i < len(s.orders) && s.following == nil; i++ {
-		s.detect(&s.orders[i], i == 1)
+		s.detect(&s.orders[i], sortKey(i))
 	}
 	if first {
 		s.continueTree(id)
@@ -141,8 +154,9 @@ func (s *scan) opened(r *Reader, name string) {
 	if s.at == 0 && len(s.following) > 1 { // the program may read only the first file of each directory
 		return
 	}
-	s.c.inOrder[0].Store(!s.byName)
-	s.c.inOrder[1].Store(s.byName)
+	for key := range sortKeys {
+		s.c.inOrder[key].Store(key == s.key)
+	}
 	if s.next == len(s.following) {
 		s.walkAhead()
 	}
@@ -150,13 +164,13 @@ func (s *scan) opened(r *Reader, name string) {
 
 // continueTree follows the order of the previous directory at once, if the program begins with the first file in it.
 func (s *scan) continueTree(id eggs.InodeID) {
-	for i, byName := range [...]bool{false, true} {
-		if !s.c.inOrder[i].Swap(false) {
+	for key := range sortKeys {
+		if !s.c.inOrder[key].Swap(false) {
 			continue
 		}
-		if files := s.list(treeListing, byName); len(files) > 0 && files[0].ID == id {
+		if files := s.list(treeListing, key); len(files) > 0 && files[0].ID == id {
 			s.following, s.at, s.next = files, 0, 1
-			s.byName, s.ahead, s.inTree = byName, maxFilesAhead, true
+			s.key, s.ahead, s.inTree = key, maxFilesAhead, true
 		}
 	}
 }
@@ -174,7 +188,7 @@ func (s *scan) follow(id eggs.InodeID) {
 }
 
 // detect starts to follow an order if the recent files are consecutive in it.
-func (s *scan) detect(o *order, byName bool) {
+func (s *scan) detect(o *order, key sortKey) {
 	limit := smallListing
 	if o.run >= largeRun {
 		limit = largeListing
@@ -187,26 +201,29 @@ func (s *scan) detect(o *order, byName bool) {
 		at = indexOf(o.files, s.recent[0])
 	}
 	if at < 0 && (limit > o.limit || limit == o.limit && s.used.Sub(o.listed) > relistAfter) {
-		o.files, o.limit, o.listed = s.list(limit, byName), limit, s.used
+		o.files, o.limit, o.listed = s.list(limit, key), limit, s.used
 		at = indexOf(o.files, s.recent[0])
 	}
 	same := func(e Listed, id eggs.InodeID) bool { return e.ID == id }
 	if at >= 0 && slices.EqualFunc(o.files[at:min(at+smallRun, len(o.files))], s.recent[:], same) {
 		s.following, s.at, s.next = o.files, at+smallRun-1, at+smallRun
-		s.byName, s.ahead = byName, filesAhead
+		s.key, s.ahead = key, filesAhead
 	}
 }
 
 // list returns the files that may be prefetched, or none if the directory has more entries than limit.
-func (s *scan) list(limit int, byName bool) []Listed {
-	return slices.DeleteFunc(s.c.listing(s.dir, limit, byName), func(e Listed) bool { return !e.prefetchable() })
+func (s *scan) list(limit int, key sortKey) []Listed {
+	return slices.DeleteFunc(s.c.listing(s.dir, limit, key), func(e Listed) bool { return !e.prefetchable() })
 }
 
-// listing returns the result of Config.Listing in one of the two orders.
-func (c *Client) listing(dir eggs.InodeID, limit int, byName bool) []Listed {
+// listing returns the result of Config.Listing in an order.
+func (c *Client) listing(dir eggs.InodeID, limit int, key sortKey) []Listed {
 	all := c.cfg.Listing(dir, limit)
-	if byName {
+	switch key {
+	case byName:
 		slices.SortFunc(all, func(a, b Listed) int { return strings.Compare(a.Name, b.Name) })
+	case byIno:
+		slices.SortStableFunc(all, func(a, b Listed) int { return cmp.Compare(a.Ino, b.Ino) })
 	}
 	return all
 }

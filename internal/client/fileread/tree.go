@@ -17,9 +17,9 @@ const (
 // treeWalk runs ahead of a program that traverses a tree depth first. It lists the next directories, and prefetches
 // their first files.
 type treeWalk struct {
-	from   *scan
-	user   any
-	byName bool
+	from *scan
+	user any
+	key  sortKey
 
 	// What it may still fetch.
 	dirs, files int
@@ -34,7 +34,7 @@ func (s *scan) walkAhead() {
 		return
 	}
 	s.walked = true
-	w := &treeWalk{from: s, user: s.current.user, byName: s.byName, dirs: 1}
+	w := &treeWalk{from: s, user: s.current.user, key: s.key, dirs: 1}
 	if s.inTree {
 		w.dirs, w.files, w.bytes = dirsAhead, maxFilesAhead, bytesAhead
 	}
@@ -52,7 +52,7 @@ func (s *scan) walkAhead() {
 func (w *treeWalk) ascend(ctx context.Context, dir, after eggs.InodeID) {
 	c := w.from.c
 	for range maxAscent {
-		entries := c.listing(dir, treeListing, w.byName)
+		entries := c.listing(dir, treeListing, w.key)
 		at := indexOf(entries, after)
 		if at < 0 {
 			return
@@ -80,7 +80,7 @@ func (w *treeWalk) visit(ctx context.Context, dir eggs.InodeID) bool {
 	if _, err := c.cfg.List(ctx, dir, smallListing); err != nil {
 		return false // the program will get the error itself
 	}
-	entries := c.listing(dir, treeListing, w.byName)
+	entries := c.listing(dir, treeListing, w.key)
 	for _, e := range entries {
 		switch {
 		case e.ID.IsDir():
