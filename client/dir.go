@@ -104,13 +104,14 @@ func (c *Client) ReadDirFiles(ctx context.Context, dir eggs.InodeID, after uint6
 
 // fillAttrs fetches the attributes that entries lack. They stay nil for a target that was removed in between.
 func (c *Client) fillAttrs(ctx context.Context, entries []Entry, dirs bool) error {
+	if c.leased != nil {
+		if err := c.leased.holder.Load().fillFar(ctx, entries); err != nil {
+			return err
+		}
+	}
 	var far []int
 	var ids []eggs.InodeID
 	for i := range entries {
-		if anchor := entries[i].Anchor; anchor != 0 {
-			file, _ := c.meta.cachedEntry(anchor, eggs.AnchorName)
-			entries[i].Attr = inAnchor(file.Attr, anchor)
-		}
 		if entries[i].Attr == nil && (dirs || !entries[i].Target.IsDir()) {
 			far = append(far, i)
 			ids = append(ids, entries[i].Target)

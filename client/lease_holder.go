@@ -107,6 +107,16 @@ func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 		&wire.ShardQuery{Shard: uint32(dir.Shard()), Query: &wire.ShardQuery_Browse{Browse: b}}, answer, queryRefusal)
 	ans, _ := msg.(*wire.ShardAnswer)
 	got := ans.GetBrowse()
+	h.browsed(q, b, got)
+	if eggs.KindOf(err) == eggs.Invalid && ans != nil { // leadership has moved to an older node
+		return nil, nil
+	}
+	return got, err
+}
+
+// browsed ends the request for a directory with its answer, which is nil after a failure.
+func (h *holder) browsed(q lease.Request, b *wire.Browse, got *wire.Browsed) {
+	dir := eggs.InodeID(b.Dir)
 	h.layer.written.note(dir, got)
 	h.c.hideParent(got.GetDir())
 	h.c.policy.parents.note(got.GetDir())
@@ -114,20 +124,14 @@ func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 		h.c.policy.parents.note(e.Attr)
 		h.c.reads.KeepSpan(eggs.InodeID(e.Target), e.Spans)
 	}
-	if err == nil && got.GetDir() != nil && got.Lease == nil {
-		a := attrOf(got.Dir)
-		cacheOf(h).Denied(q, b.Dir, &a)
-		return got, nil
-	}
-	if err != nil || got == nil {
+	switch {
+	case got.GetDir() == nil:
 		cacheOf(h).End(q)
-		if eggs.KindOf(err) == eggs.Invalid && ans != nil { // leadership has moved to an older node
-			return nil, nil
-		}
-		return got, err
+	case got.Lease == nil:
+		cacheOf(h).Denied(q, b.Dir, new(attrOf(got.Dir)))
+	default:
+		cacheOf(h).Granted(q, epochOf(dir.Shard(), got.Lease), leaseReply(b, got))
 	}
-	cacheOf(h).Granted(q, epochOf(dir.Shard(), got.Lease), leaseReply(b, got))
-	return got, nil
 }
 
 func epochOf(shard eggs.ShardID, w *wire.Lease) lease.Epoch {
@@ -160,7 +164,7 @@ func leasedEntries(list []*wire.Entry) []lease.Entry[Attr] {
 		all[i].Origin, all[i].ObjectLock, all[i].Anchor = w.Origin, w.ObjectLock.AsObjectLock(), w.Anchor
 		if w.Attr != nil && !w.Unleased {
 			a := attrOf(w.Attr)
-			all[i].Attr = &a
+			all[i].Attr, all[i].Home = &a, w.Attr.Home
 		}
 	}
 	return all

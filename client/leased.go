@@ -127,7 +127,7 @@ func (l *leased) cachedAttr(id eggs.InodeID) (Attr, bool) {
 	return a, state == lease.Hit
 }
 
-// stat leases a directory to get its attributes. A file's attributes are cached only if its directory is leased.
+// stat leases a directory or a moved file. A file's attributes are cached only if its directory is leased.
 func (l *leased) stat(ctx context.Context, id eggs.InodeID) (a Attr, err error) {
 	h := l.holder.Load()
 	if h.hit(ctx, id, func() (state lease.State, left time.Duration) {
@@ -139,6 +139,14 @@ func (l *leased) stat(ctx context.Context, id eggs.InodeID) (a Attr, err error) 
 	if id.IsDir() {
 		if got, err := h.browse(ctx, &wire.Browse{Dir: uint64(id), Limit: 1}); got != nil || err != nil {
 			return attrOf(got.GetDir()), err
+		}
+	} else if name := cacheOf(h).Moved(uint64(id)); name.Dir != 0 {
+		h.renewSoon(eggs.InodeID(name.Dir).Shard().Group(), name.Left)
+		e := Entry{Target: id}
+		if err := h.leaseFar(ctx, id.Shard(), []*Entry{&e}); err != nil {
+			return Attr{}, err
+		} else if e.Attr != nil {
+			return *e.Attr, nil
 		}
 	}
 	return l.metadata.stat(ctx, id)

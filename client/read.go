@@ -17,8 +17,8 @@ func (c *Client) newReads() *fileread.Client {
 		RPC: c.rpc, Blocks: c.blocks, Timeout: c.o.Timeout, Logger: c.log, Query: c.Query, MinHole: minHole,
 		Cache: c.o.Lease || c.o.WriteBehind, Listing: c.cachedListing,
 		List: func(ctx context.Context, dir eggs.InodeID, limit int) (eggs.InodeID, error) {
-			page, err := c.meta.readDir(ctx, dir, 0, limit, false)
-			return page.owner, err
+			_, owner, _, err := c.ReadDirFiles(ctx, dir, 0, limit)
+			return owner, err
 		},
 		ReportBad: func(ctx context.Context, b *wire.BadBlock) error { return ReportBad(ctx, c, b) },
 		Holes: func(ctx context.Context, id eggs.InodeID) func(int64) int64 {
@@ -33,15 +33,22 @@ func (c *Client) newReads() *fileread.Client {
 
 // cachedListing implements fileread.Config.Listing.
 func (c *Client) cachedListing(dir eggs.InodeID, limit int) []fileread.Listed {
-	cached, end, _, _ := cacheOf(c.leased.holder.Load()).List(uint64(dir), 0, limit)
+	h := c.leased.holder.Load()
+	cached, end, _, _ := cacheOf(h).List(uint64(dir), 0, limit)
 	if !end {
 		return nil
 	}
 	all := make([]fileread.Listed, len(cached))
 	for i, e := range cached {
-		all[i] = fileread.Listed{Name: e.Name, ID: eggs.InodeID(e.Target), Size: -1}
-		if e.Attr != nil {
-			all[i].Size = e.Attr.Size
+		file := Entry{Target: eggs.InodeID(e.Target), Anchor: eggs.InodeID(e.Anchor), Attr: e.Attr}
+		if file.Attr == nil && !file.Target.IsDir() {
+			h.fillCached(&file)
+		}
+		all[i] = fileread.Listed{Name: e.Name, ID: file.Target, Ino: file.Target.Ino(), Size: -1}
+		if a := file.Attr; a != nil {
+			all[i].ID, all[i].Ino, all[i].Size = a.ID, a.Ino(), a.Size
+		} else if e.Anchor != 0 {
+			all[i].Size = 0 // a stub has no content
 		}
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/backlog"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
@@ -257,7 +258,19 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 	return b.leased.rename(ctx, r)
 }
 
-// setAttr defers only the change of a directory, or of a file that no other client knows yet.
+// leaseHome reports whether a change of an older file's attributes may be deferred, and gets the lease for that. Beside
+// other writers it may not: only the shard can tell that one of them is replacing the file.
+func (b *writeBehind) leaseHome(ctx context.Context, file eggs.InodeID) bool {
+	h := b.holder.Load()
+	home := eggs.InodeID(cacheOf(h).HomeOf(uint64(file)))
+	if home == 0 || !b.c.leasesFiles() {
+		return false
+	}
+	leased := cacheOf(h).CanApplyLocally(uint64(home)) || b.leaseExclusively(ctx, h, home)
+	return leased && !b.written.mayHave(home)
+}
+
+// setAttr defers the change of a directory, of a new file, or of an older one that is neither moved nor linked.
 func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested SetAttr) (a Attr, err error) {
 	s, now := requested, eggs.TimeOf(time.Now())
 	if s.MtimeNow {
@@ -266,12 +279,13 @@ func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested Se
 	if s.AtimeNow {
 		s.Atime, s.AtimeNow = &now, false
 	}
-	change := func(old Attr) *Attr {
+	change := func(old Attr, into *pendingSetAttr) *Attr {
 		if old.Removed {
 			return nil
 		}
 		a = old
 		s.apply(&a, now)
+		into.count(&a, s)
 		if id.IsDir() {
 			a.Ctime = old.Ctime
 			a.advanceCtime(now)
@@ -282,19 +296,21 @@ func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested Se
 	if b.amend(backlog.CallerOf(ctx).UID, id, s, change, &a) {
 		return a, nil
 	}
+	older := b.leaseHome(ctx, id)
+	set := &pendingSetAttr{counted: older && id.Kind() == eggs.KindFile}
 	applied, err := applyLocally(ctx, b, id, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
-		o, state := cacheOf(h).ApplyAttrLocally(uint64(id), change)
+		o, state := cacheOf(h).ApplyAttrLocally(uint64(id), older, func(old Attr) *Attr { return change(old, set) })
 		if state == lease.Miss && !id.IsDir() {
-			state = lease.Hit // a lease of its directory would not help
+			state = lease.Hit // leaseHome has requested the lease that would help
 		}
 		return o, state
 	}, func(local *localChange) {
 		op := &pendingOp{what: "set attributes", dir: eggs.InodeID(local.Dir()), file: id, local: local}
 		op.users = usersOf(ctx)
-		op.set = &pendingSetAttr{s, a.Ctime}
+		op.set, set.SetAttr, set.at = set, s, a.Ctime
 		op.run = func(ctx context.Context, op *pendingOp) error {
 			v := setAttrOf(id, op.set.SetAttr)
-			v.Ctime = int64(op.set.at)
+			v.Ctime, v.Counted = int64(op.set.at), op.set.counted
 			return b.verb(id, setAttrVerb(v))(ctx, op)
 		}
 		b.add(op, lease.Touch{Inode: uint64(id)})
@@ -308,17 +324,38 @@ func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested Se
 // pendingSetAttr is a change of attributes, and the ctime that it has resulted in.
 type pendingSetAttr struct {
 	SetAttr
-	at eggs.Time
+	at      eggs.Time
+	counted bool // see wire.SetAttr
+}
+
+// count advances a file's history as the shard will once next is merged into p, which may be nil.
+func (p *pendingSetAttr) count(a *Attr, next SetAttr) {
+	if p == nil || !p.counted {
+		return
+	}
+	h := private.History(a)
+	if next.Mode != nil && p.Mode == nil {
+		h.Mode++
+	}
+	if next.UID != nil && p.UID == nil {
+		h.UID++
+	}
+	if next.GID != nil && p.GID == nil {
+		h.GID++
+	}
 }
 
 // amend merges a change of attributes into the inode's last operation, if that is the same user's, is not sent yet,
 // and no change of the directory's entries follows it. change updates the cache, and sets result.
-func (b *writeBehind) amend(uid uint32, id eggs.InodeID, s SetAttr, change func(Attr) *Attr, result *Attr) bool {
+func (b *writeBehind) amend(
+	uid uint32, id eggs.InodeID, s SetAttr, change func(Attr, *pendingSetAttr) *Attr, result *Attr,
+) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	op := b.last[lease.Touch{Inode: uint64(id)}]
 	open := op != nil && op.file == id && !op.sent && !op.followed && (op.created != nil || op.set != nil)
-	if !open || !slices.Contains(op.users, uid) || !cacheOf(op.local.holder).Amend(uint64(id), change) {
+	merge := func(old Attr) *Attr { return change(old, op.set) }
+	if !open || !slices.Contains(op.users, uid) || !cacheOf(op.local.holder).Amend(uint64(id), merge) {
 		return false
 	}
 	if op.created != nil {

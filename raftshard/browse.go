@@ -2,8 +2,11 @@ package raftshard
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
 
@@ -13,6 +16,9 @@ const smallDir = 128
 
 // browse answers with a name of a directory, or lists it, and leases it to whoever asks.
 func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
+	if g != nil && postponerOf(a.r, eggs.InodeID(v.Dir), v.Client) != nil {
+		g = nil // the delegate creates files without recalling it
+	}
 	dir, d, err := a.dir(v.GetDir())
 	if err != nil {
 		return err
@@ -55,4 +61,74 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 	}
 	a.answer.Answer = &wire.ShardAnswer_Browse{Browse: out}
 	return nil
+}
+
+// browsesOf returns a Browse for each inode that a query asks to lease.
+func browsesOf(q *wire.ShardQuery) (all []*wire.Browse, err error) {
+	v := q.GetStat()
+	isPlainDir := func(id uint64) bool { return eggs.InodeID(id).IsDir() && !eggs.InodeID(id).IsAnchor() }
+	switch {
+	case q.GetBrowse() != nil:
+		return []*wire.Browse{q.GetBrowse()}, nil
+	case !v.GetLease():
+		return nil, nil
+	case len(v.Ids) > lease.MaxBatch:
+		return nil, fail(eggs.TooLarge, 0, "",
+			fmt.Sprintf("a Stat leases at most %d ids, not %d", lease.MaxBatch, len(v.Ids)))
+	case v.At != 0 || v.Epoch != 0 || v.Presences || v.EarlierAccess || slices.ContainsFunc(v.Ids, isPlainDir):
+		return nil, fail(eggs.Invalid, 0, "", "a Stat leases only the current attributes of files and anchors")
+	}
+	for _, id := range v.Ids {
+		all = append(all, &wire.Browse{Dir: id, Limit: 1, Holder: q.Holder, Client: q.Client})
+	}
+	return all, nil
+}
+
+// grantAll calls grant for each of browsesOf.
+func (s *Shard) grantAll(ctx context.Context, q *wire.ShardQuery) (all []*granted, err error) {
+	asked, _ := browsesOf(q) // browseMany reports the error
+	for _, b := range asked {
+		g, err := s.grant(ctx, b, s.scopeOf(q.Confinement))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, g)
+	}
+	return all, nil
+}
+
+// browseMany answers a Stat that leases anchors and moved files.
+func (a *query) browseMany(ctx context.Context, q *wire.ShardQuery, leased []*granted) error {
+	asked, err := browsesOf(q)
+	if err != nil {
+		return err
+	}
+	out := &wire.Attrs{}
+	for i, b := range asked {
+		one := &wire.Browsed{}
+		if id := eggs.InodeID(b.Dir); !id.IsDir() {
+			one = a.browseFile(id, leased[i])
+		} else if err := a.browse(ctx, b, leased[i]); err == nil {
+			one = a.answer.GetBrowse()
+		} else if eggs.KindOf(err) != eggs.NotExist {
+			return err
+		}
+		out.Leased = append(out.Leased, one)
+	}
+	a.answer.Answer = &wire.ShardAnswer_Stat{Stat: out}
+	return nil
+}
+
+// browseFile returns the attributes of a file. It leases none that may change without a recall of its id or its name.
+func (a *query) browseFile(id eggs.InodeID, g *granted) *wire.Browsed {
+	at := attrOf(a.r, id)
+	if !a.sees(at.GetVolume()) {
+		at = nil
+	}
+	a.noteUnsent(id, at)
+	out := &wire.Browsed{Dir: at}
+	if g != nil && at != nil && !at.Transient && !at.Linking && at.Anchor == 0 && g.Covers(at.Id) {
+		out.Lease = &wire.Lease{Term: g.table.term, Generation: g.Generation}
+	}
+	return out
 }

@@ -43,6 +43,40 @@ func queriedDirs(q *wire.ShardQuery, now eggs.Time) (dirs []uint64) {
 	return dirs
 }
 
+// queriedFiles lists the files whose current attributes a query reads by id.
+func queriedFiles(q *wire.ShardQuery) []uint64 {
+	v := q.GetStat()
+	if v == nil || v.At != 0 || v.Epoch != 0 || v.Presences {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(v.Ids), func(id uint64) bool { return eggs.InodeID(id).IsDir() })
+}
+
+// home returns wire.Attr.home. Whatever changes it recalls the file or its name.
+func (f *FileRecord) home(id eggs.InodeID) uint64 {
+	if f.GetAnchor() != 0 || eggs.InodeID(f.GetFirstDir()).Shard() != id.Shard() {
+		return 0
+	}
+	return f.GetFirstDir()
+}
+
+// homesOf lists the directories under whose leases changes of the files' attributes may be pending.
+func (s *Shard) homesOf(files []uint64) (dirs []uint64) {
+	if len(files) == 0 || len(files) > maxStat || len(*s.machine.behind.Load()) == 0 {
+		return nil
+	}
+	view := s.group.Local()
+	defer view.Close()
+	for _, id := range files {
+		f, _ := load[FileRecord](view, key1(tableFile, id))
+		if home := f.home(eggs.InodeID(id)); home != 0 {
+			dirs = append(dirs, home)
+		}
+	}
+	slices.Sort(dirs)
+	return slices.Compact(dirs)
+}
+
 // isSnapshotTime reports whether a query for a time reads a snapshot, which has the changes committed by then.
 func isSnapshotTime(at int64, now eggs.Time) bool { return at != 0 && at < int64(now) }
 
@@ -50,6 +84,7 @@ func isSnapshotTime(at int64, now eggs.Time) bool { return at != 0 && at < int64
 type leaseQuery struct {
 	*lease.Reading
 	table *leaseTable
+	dirs  []uint64
 }
 
 // beginQuery waits for the exclusive leases of others. It returns nil where nothing was ever leased. The caller must
@@ -59,14 +94,19 @@ func (s *Shard) beginQuery(ctx context.Context, q *wire.ShardQuery) (*leaseQuery
 		return nil, nil
 	}
 	dirs := slices.DeleteFunc(queriedDirs(q, s.clock()), s.scopeOf(q.Confinement).excludes)
-	if len(dirs) == 0 {
+	files := queriedFiles(q)
+	if len(dirs)+len(files) == 0 {
 		return nil, nil
 	}
 	t, err := s.leaseTable(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := &leaseQuery{t.Read(queryHolder(q), dirs), t}
+	dirs = append(dirs, slices.DeleteFunc(s.homesOf(files), s.scopeOf(q.Confinement).excludes)...)
+	r := &leaseQuery{t.Read(queryHolder(q), dirs), t, dirs}
+	if len(dirs) == 0 { // only the term has to be confirmed
+		return r, nil
+	}
 	if err := r.Wait(ctx); err != nil {
 		r.End()
 		return nil, waitError(err)
@@ -85,6 +125,9 @@ func (a *query) hides(id eggs.InodeID) bool {
 // pending write-behind changes.
 func (a *query) noteUnsent(id eggs.InodeID, at *wire.Attr) {
 	if id.IsDir() || a.past != nil || at.GetAnchor() != 0 { // write-behind defers no change of a file with hard links
+		return
+	}
+	if a.reading != nil && !at.GetTransient() && slices.Contains(a.reading.dirs, at.GetHome()) {
 		return
 	}
 	if at == nil || at.Transient || eggs.Time(at.Ctime) > a.now-maxCtimeLag-eggs.Time(lease.BirthTime) {
@@ -114,7 +157,7 @@ func (s *Shard) beginUnknown(ctx context.Context, q *wire.ShardQuery, before *le
 	if len(dirs) == 0 && t == before {
 		return nil, nil
 	}
-	r := &leaseQuery{t.Read(queryHolder(q), dirs), t}
+	r := &leaseQuery{t.Read(queryHolder(q), dirs), t, dirs}
 	if err := r.Wait(ctx); err != nil {
 		r.End()
 		return nil, waitError(err)

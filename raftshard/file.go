@@ -359,8 +359,8 @@ func (a *apply) setAttr(v *wire.SetAttr) (*wire.Result, error) {
 		return nil, err
 	}
 	counted := v.Set
-	if v.Ctime != 0 { // write-behind has shown the result, with the old counts, before any other client knew the file
-		counted = 0
+	if v.Ctime != 0 && (!v.Counted || a.version() < wire.FileLeasesVersion) {
+		counted = 0 // write-behind has shown the result, with the old counts, before any other client knew the file
 	}
 	if err := a.admitChange(eggs.InodeID(v.Id), v.IfCurrent, counted); err != nil {
 		return nil, err

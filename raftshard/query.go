@@ -37,6 +37,7 @@ type query struct {
 	now         eggs.Time   // the next entry's time is not before
 	volume      uint64      // the only one whose inodes exist for it; 0: all do
 	maybeUnsent bool        // a file that was asked for by its id is not here, not finished, or has just changed
+	reading     *leaseQuery // what it has waited for; may be nil
 	answer      *wire.ShardAnswer
 
 	past       *epochView    // what a query of an epoch reads; otherwise nil
@@ -88,12 +89,12 @@ func (s *Shard) ask(ctx context.Context, q *wire.ShardQuery) (a *query, again bo
 	if reading != nil {
 		defer reading.End()
 	}
-	leased, err := s.grant(ctx, q.GetBrowse(), s.scopeOf(q.Confinement))
+	leased, err := s.grantAll(ctx, q)
 	if err != nil {
 		return nil, false, err
 	}
 	before := s.readyLeases()
-	if a, err = s.answer(ctx, q, leased); err != nil {
+	if a, err = s.answer(ctx, q, reading, leased); err != nil {
 		return nil, false, err
 	}
 	if a.maybeUnsent {
@@ -104,7 +105,7 @@ func (s *Shard) ask(ctx context.Context, q *wire.ShardQuery) (a *query, again bo
 		if others != nil {
 			defer others.End()
 			reading = others
-			if a, err = s.answer(ctx, q, leased); err != nil {
+			if a, err = s.answer(ctx, q, reading, leased); err != nil {
 				return nil, false, err
 			}
 		}
@@ -112,11 +113,18 @@ func (s *Shard) ask(ctx context.Context, q *wire.ShardQuery) (a *query, again bo
 	if !knew && s.machine.leased.Load() { // a new leader learned of leases by its first read
 		return a, true, nil
 	}
+	for _, g := range leased {
+		if g != nil && reading != nil && g.table != reading.table {
+			return a, true, nil
+		}
+	}
 	return a, reading != nil && !s.confirmed(ctx, reading.table), nil
 }
 
 // answer reads the state and answers from that.
-func (s *Shard) answer(ctx context.Context, q *wire.ShardQuery, leased *granted) (_ *query, err error) {
+func (s *Shard) answer(ctx context.Context, q *wire.ShardQuery, reading *leaseQuery, leased []*granted) (
+	_ *query, err error,
+) {
 	view, err := s.group.Read(ctx)
 	if err != nil {
 		return nil, err
@@ -124,7 +132,7 @@ func (s *Shard) answer(ctx context.Context, q *wire.ShardQuery, leased *granted)
 	defer view.Close()
 	a := &query{s: s, now: s.clock(), volume: q.Confinement.GetVolume(), answer: &wire.ShardAnswer{}}
 	a.reader = queryReader{ctx: ctx, view: view}
-	a.r = &a.reader
+	a.r, a.reading = &a.reader, reading
 	defer a.reader.end(s.keysRead, &err)
 	if v, ok := view.Get([]byte{tableState}); ok {
 		var st state
@@ -134,10 +142,9 @@ func (s *Shard) answer(ctx context.Context, q *wire.ShardQuery, leased *granted)
 		return nil, eggs.E(queryOp, eggs.Unavailable, "the root directory is being created")
 	}
 	if b := q.GetBrowse(); b != nil {
-		if leased != nil && postponerOf(view, eggs.InodeID(b.Dir), b.Client) != nil {
-			leased = nil // the delegate creates files without recalling it
-		}
-		err = a.browse(ctx, b, leased)
+		err = a.browse(ctx, b, leased[0])
+	} else if q.GetStat().GetLease() {
+		err = a.browseMany(ctx, q, leased)
 	} else {
 		err = a.run(q)
 	}

@@ -129,7 +129,7 @@ func fileAttr(r statestore.Reader, at *wire.Attr, id eggs.InodeID, v []byte) *wi
 		return versionAttr(r, eggs.InodeID(f.Stub.Anchor), 0)
 	}
 	fillFile(at, id, &f)
-	at.Atime = f.accessTime()
+	at.Atime, at.Home = f.accessTime(), f.home(id)
 	if f.Anchor != 0 {
 		fillLinks(r, at, f.Anchor)
 	}

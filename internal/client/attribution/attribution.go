@@ -107,6 +107,9 @@ func (c *Counter) learn(id eggs.InodeID, answer *wire.ShardAnswer) {
 	switch a := answer.Answer.(type) {
 	case *wire.ShardAnswer_Stat:
 		c.noteAttrs(a.Stat.GetAttrs()...)
+		for _, b := range a.Stat.GetLeased() {
+			c.noteAttrs(b.GetDir())
+		}
 	case *wire.ShardAnswer_Lookup:
 		c.noteEntries(id, a.Lookup)
 	case *wire.ShardAnswer_ReadDir:

@@ -36,6 +36,7 @@ type Entry[A any] struct {
 	Origin     int64 // as in wire.Entry
 	ObjectLock eggs.ObjectLock
 	Anchor     uint64
+	Home       uint64 // as in wire.Attr; 0 once Attr has been invalid
 }
 
 // State is the result of a cache lookup.
@@ -97,7 +98,10 @@ type name[A any] struct {
 	dir     *directory[A]
 	unknown bool          // invalidated: the leader must be asked
 	created time.Duration // when this client created the file under the lease; 0: it did not
+	moved   *movedAttr[A] // instead of Attr, if the file is in another shard
 }
+
+func (n *name[A]) forgetAttr() { n.Attr, n.Home, n.moved = nil, 0, nil }
 
 type mark struct {
 	event   uint64
@@ -164,7 +168,10 @@ func (c *Cache[A]) Attr(id uint64) (a A, state State, left time.Duration) {
 		if m := c.marks[timesOf(id)]; d.exclusive || m == nil || m.changes == 0 {
 			found = d.attr
 		}
-	} else if n := c.files[id]; n != nil {
+	} else if n := c.files[id]; n != nil && n.moved != nil {
+		d = n.dir
+		found, g = c.attrOfMoved(n)
+	} else if n != nil {
 		g = c.groups[n.dir.in]
 		if d = n.dir; g != nil && g.term == d.term && g.generation == d.generation {
 			found = n.Attr
@@ -249,6 +256,9 @@ func (c *Cache[A]) set(d *directory[A], e Entry[A]) {
 	c.unset(d, e.Name)
 	if e.Target == 0 && e.Hash <= d.listed {
 		return // the listing implies that it does not exist
+	}
+	if e.Attr == nil {
+		e.Home = 0
 	}
 	n := &name[A]{Entry: e, dir: d, created: created}
 	d.names[e.Name] = n

@@ -193,7 +193,7 @@ func TestSeal(t *testing.T) {
 		name, _ := c.ApplyLocally(dir, []string{"name"}, func(now []Entry[attr], a attr) *Plan[attr] {
 			return &Plan[attr]{Names: now, Attr: &a}
 		})
-		times, _ := c.ApplyAttrLocally(dir, func(a attr) *attr { return &a })
+		times, _ := c.ApplyAttrLocally(dir, false, func(a attr) *attr { return &a })
 		for _, o := range []*LocalChange[attr]{name, times} {
 			if (o != nil) != c.CanApplyLocally(dir) {
 				t.Fatal("names, attributes and CanApplyLocally differ")

@@ -14,6 +14,8 @@
 //     until it has processed the reply.
 //   - A file is recalled only from the holders that may have got it (fileSet). Until its link has arrived, that is
 //     every holder of an exclusive lease.
+//   - A moved file, whose name is in another shard, is leased by its id. That lease counts only while the name has
+//     stayed in the cache (moved.go).
 //   - The recall for a recorded read has the new access time. The holder updates the attributes and keeps them.
 //   - A holder trusts its leases for Trust from when it sent the last request that renewed them. The leader waits for
 //     an acknowledgement until Lapse after it received that request. Then the change proceeds, and the holder's leases
@@ -31,6 +33,8 @@
 //   - The holder of an exclusive lease may also apply a change to its cache before it sends it (Cache.ApplyLocally). It
 //     then acknowledges a recall only when the leader has all such changes, and gets up to MaxFlush for that while it
 //     stays in contact.
+//   - A file's record names a directory, its home. A read by id counts as a read of the home. So the attributes of an
+//     older file may be changed locally only if its name is there.
 //   - The leader remembers who has not acknowledged such a recall, since its changes may still come (Table.Unflushed).
 //   - A new leader first has the holders flush their pending changes. From then on they apply no more changes locally
 //     under older leases.

@@ -13,7 +13,7 @@ var CommonTime = 50 * time.Millisecond
 
 // BirthTime is how long the holder of an exclusive lease may locally change the attributes of a file that it has
 // created, as programs do right after writing. Another client can know the file only by its id, so a read of a younger
-// file waits for all exclusive leases of the shard.
+// file waits for all exclusive leases of the shard, unless the shard knows its home.
 const BirthTime = 2 * time.Second
 
 // reader identifies who is reading a directory. Holder 0 stands for all readers.

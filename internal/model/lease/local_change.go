@@ -54,7 +54,7 @@ func (c *Cache[A]) invalidate(t Touch) {
 		d.attr = nil
 	case t.Name == "":
 		if n := c.files[t.Inode]; n != nil {
-			n.Attr = nil
+			n.forgetAttr()
 		}
 	}
 }

@@ -193,7 +193,7 @@ func (c *modelClient) read(dir uint64, name string) {
 			m.hits++
 			m.mu.Unlock()
 			m.check(fmt.Sprintf("a look-up of %d/%s from the cache", dir&7, name), r, least, eggs.InodeID(e.Target).Number())
-			if e.Attr != nil {
+			if e.Target != 0 {
 				c.readAttr(cache, e.Target)
 			}
 			return
@@ -218,7 +218,29 @@ func (c *modelClient) readAttr(cache *Cache[attr], file uint64) {
 	a, state, _ := cache.Attr(file)
 	if state == Hit {
 		m.check(fmt.Sprintf("attributes of %d from the cache", file), r, least, a.version)
+	} else if state == Miss {
+		c.askMoved(file)
 	}
+}
+
+// askMoved leases a file by its id, as if its name were in another shard.
+func (c *modelClient) askMoved(file uint64) {
+	m := c.m
+	holder, cache := c.present()
+	q, name := cache.Begin(), cache.Moved(file)
+	arrived := m.travel()
+	table, term := m.leader()
+	g, leased := table.Grant(holder, file)
+	m.mu.Lock()
+	a := attr{m.reg(Touch{Inode: file}).version}
+	m.mu.Unlock()
+	time.Sleep(100 * time.Microsecond)
+	if _, now := m.leader(); !arrived || !leased || now != term || !g.Covers(file) || !m.travel() {
+		cache.End(q)
+		return
+	}
+	c.present()
+	cache.GrantedMoved(q, Epoch{0, term, g.Generation}, name, a)
 }
 
 // readTimes reads the attributes of a directory, which every change of its names changes, too.

@@ -223,7 +223,7 @@ func (c *Cache[A]) Recall(inodes []uint64) {
 			c.drop(id, d)
 		}
 		if n := c.files[id]; n != nil {
-			n.Attr = nil
+			n.forgetAttr()
 		}
 	}
 }
@@ -240,6 +240,8 @@ func (c *Cache[A]) RecallChanged(files []uint64, change func(*A)) {
 		if n := c.files[id]; n != nil && n.Attr != nil {
 			n.Attr = new(*n.Attr) // callers may still read the old one
 			change(n.Attr)
+		} else if n != nil && n.moved != nil {
+			change(&n.moved.attr)
 		}
 	}
 }

@@ -67,6 +67,7 @@ type holder struct {
 	files      fileSet            // whose attributes it may have cached
 	pending    map[uint64]*recall // by number
 	exclusive  bool               // it has had an exclusive lease, and may have pending changes
+	moved      bool               // it has leased moved files, which leases does not count
 	gone       bool               // it is forgotten; inodes may still name it
 }
 
@@ -154,8 +155,8 @@ func (t *Table) NoteCreated(id, file uint64) {
 	}
 }
 
-// Grant leases a directory to a holder. The state for the reply must be read afterwards. It returns false if the
-// directory cannot be leased now.
+// Grant leases a directory or a moved file to a holder. The state for the reply must be read afterwards. It returns
+// false if the inode cannot be leased now.
 func (t *Table) Grant(id, dir uint64) (Grant, bool) {
 	now := time.Now()
 	t.mu.Lock()
@@ -172,6 +173,10 @@ func (t *Table) Grant(id, dir uint64) (Grant, bool) {
 		return Grant{}, false // the caller has not recalled it with Read
 	}
 	h.lastSeen = now
+	if !eggs.InodeID(dir).IsDir() { // Covers records it
+		h.moved = true
+		return t.newGrant(h), true
+	}
 	if x == nil {
 		x = &inode{}
 		t.inodes[dir] = x
@@ -186,11 +191,16 @@ func (t *Table) Grant(id, dir uint64) (Grant, bool) {
 			t.evict(dir, now)
 		}
 	}
+	return t.newGrant(h), true
+}
+
+// newGrant notes the files that a lease cannot cover. mu is held.
+func (t *Table) newGrant(h *holder) Grant {
 	g := Grant{Generation: h.generation, seen: t.events.count, t: t, holder: h}
 	for file := range t.files {
 		g.changing = append(g.changing, file)
 	}
-	return g, true
+	return g
 }
 
 // trusted reports whether another holder may still trust a recalled lease. The change that sent the recall may not have
@@ -295,7 +305,7 @@ func (t *Table) recall(except uint64, ids []uint64, read int64, now time.Time) (
 		if !eggs.InodeID(id).IsDir() {
 			for _, h := range t.holders {
 				mayKnow := h.files.mayHave(id) || x.unsent && h.exclusive
-				if h.id != except && (h.leases > 0 || len(h.pending) > 0) && mayKnow {
+				if h.id != except && (h.leases > 0 || h.moved || len(h.pending) > 0) && mayKnow {
 					from[h] = append(from[h], id)
 					exclusives[h] = exclusives[h] || h.exclusive // it may have created the file
 				}

@@ -50,7 +50,7 @@ func (c *Cache[A]) ApplyLocally(
 		switch n := d.names[e.Name]; {
 		case n == nil || n.Target == 0:
 		case p.Creates && i == 0:
-			n.created = c.now()
+			n.created, n.Home = c.now(), 0
 		case was != nil:
 			n.created = was.created
 		}
@@ -90,15 +90,30 @@ func (o *LocalChange[A]) EndTransaction(e Entry[A], after func(A) *A) {
 	}
 }
 
-// ApplyAttrLocally is ApplyLocally for the attributes of a directory, or of a file that no other client knows yet.
-func (c *Cache[A]) ApplyAttrLocally(id uint64, plan func(A) *A) (*LocalChange[A], State) {
+// isNew reports whether this client has created a file within BirthTime.
+func (c *Cache[A]) isNew(n *name[A]) bool { return n.created > 0 && c.now()-n.created < BirthTime }
+
+// HomeOf returns the directory whose exclusive lease lets this client change the attributes of an older file locally.
+// It returns 0 if there is none, or if the file is new.
+func (c *Cache[A]) HomeOf(file uint64) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n := c.files[file]; n != nil && n.Home == n.dir.id && !c.isNew(n) {
+		return n.Home
+	}
+	return 0
+}
+
+// ApplyAttrLocally is ApplyLocally for the attributes of a directory or a new file. With older, it also accepts a file
+// whose name is in its home.
+func (c *Cache[A]) ApplyAttrLocally(id uint64, older bool, plan func(A) *A) (*LocalChange[A], State) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	d, g := c.dir(id)
 	n := c.files[id]
 	switch {
 	case d != nil && d.writeBehind && d.attr != nil:
-	case n != nil && n.created > 0 && c.now()-n.created < BirthTime && n.Attr != nil && n.dir.writeBehind:
+	case n != nil && (c.isNew(n) || older && n.Home == n.dir.id) && n.Attr != nil && n.dir.writeBehind:
 		if d, g = c.dir(n.dir.id); d != n.dir {
 			return nil, Miss
 		}
@@ -170,9 +185,9 @@ func (o *LocalChange[A]) endApplied(out *Outcome[A], unraced map[Touch]bool) {
 		case out == nil && d != nil:
 			d.attr = nil
 		case out == nil && n != nil:
-			n.Attr = nil
+			n.forgetAttr()
 		case out == nil || isName(t.Name) || !last(t):
-		case n != nil && out.Attrs[t.Inode] != nil:
+		case n != nil && out.Attrs[t.Inode] != nil && n.Attr != nil && !c.stale(o.Request, recalled(t.Inode)):
 			n.Attr = out.Attrs[t.Inode]
 		}
 	}
@@ -183,6 +198,9 @@ func (o *LocalChange[A]) endApplied(out *Outcome[A], unraced map[Touch]bool) {
 		for _, e := range out.Names {
 			if !unraced[Touch{Inode: out.Dir, Name: e.Name}] && !last(Touch{Inode: out.Dir, Name: e.Name}) {
 				continue
+			}
+			if c.stale(o.Request, recalled(e.Target)) { // the recall has overtaken this reply
+				e.Attr, e.Home = nil, 0
 			}
 			n := d.names[e.Name]
 			if n != nil && n.Target == e.Target && (e.Attr == nil || !last(Touch{Inode: e.Target})) {

@@ -56,6 +56,7 @@ func (l *lazyReader) open() (Reader, error) {
 	l.r, l.unread = r.(Reader), nil
 	if p, ok := r.(prefetcher); ok {
 		if at, named := l.fs.names.get(cmp.Or(l.node, l.id)); named {
+			at = l.fs.viaOf(at)
 			p.OpenedAs(at.dir, at.name)
 		}
 	}
