@@ -209,11 +209,13 @@ func TestListingWithoutFileShard(t *testing.T) {
 		for i := 0; dir.Shard() == eggs.Root.Shard(); i++ {
 			dir = mkdir(t, c, eggs.Root, fmt.Sprint(i))
 		}
-		put(t, c, eggs.Root, "f", nil)
+		file := put(t, c, eggs.Root, "f", nil)
 		must(t, c.Rename(bg, eggs.Root, "f", dir, "f", false))
 		holder := w.ClientWith(client.Options{Lease: true})
 		for _, available := range []bool{true, false} {
 			if !available {
+				_, err := c.SetAttr(bg, file, client.SetAttr{MtimeNow: true}) // recalls the file
+				must(t, err)
 				w.Hang(wire.MethodShardQuery, 1<<30) // the listing itself is leased by now
 			}
 			ended := within(t, 2*time.Second)

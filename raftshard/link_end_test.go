@@ -191,7 +191,7 @@ func TestFreeze(t *testing.T) {
 		x.want(succeeds, unlinkVerb(x.dir, name), dropVerb(stub), forgetVerb(stub))
 		is := x.stat(stub.Id)
 		frozen[name] = x.stat(stub.Id)
-		if was.Id, was.Xattrs, is.Xattrs = stub.Id, nil, nil; !slices.Equal(encode(was), encode(is)) {
+		if was.Id, was.Home, was.Xattrs, is.Xattrs = stub.Id, 0, nil, nil; !slices.Equal(encode(was), encode(is)) {
 			t.Errorf("%s is %v, and was %v", name, is, was)
 		}
 	}
