@@ -190,6 +190,7 @@ func (a *applier) beginTransaction(r *wire.CdcRequest) applied {
 		return applied{reply: reply}
 	}
 	rec.OneStep = isOneStep(a.version, r, rec.Id)
+	rec.PlacesLink = a.version >= wire.ShortLinksVersion && (r.GetAddLink() != nil || r.GetAnchorFile() != nil)
 	return applied{txn: a.add(rec)}
 }
 

@@ -148,6 +148,11 @@
 // are removed (55, 56). Until step 2 of "anchor file" the name still owns the file, so the anchor refuses changes with
 // Locked until step 3. Within one shard, clients send both as single verbs instead.
 //
+// Since version 28 step 3 also tells the anchor the link's place. The apply that begins the transaction records that
+// choice, as for "One step". And "add link" may name a source instead of an anchor, if that file is in the shard of its
+// directory. Step 1 then begins with all of "anchor file". A refusal of step 2 does not undo that: the file keeps its
+// anchor, with one name. So a first link takes four commits, like a later one.
+//
 //	rename          1 LockEdge at the old parent's shard, if it points to the directory
 //	(of a           2 CreateEdge at the new parent's shard, locked
 //	directory)        a directory has the name → see below

@@ -1,6 +1,8 @@
 package cdc
 
 import (
+	"cmp"
+
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
@@ -15,9 +17,10 @@ func (s *steps) anchorFile(op *wire.AnchorFile) (*wire.CdcReply, bool) {
 
 // addLink gives the file of an anchor a name in another shard. See "add link" in doc.go.
 func (s *steps) addLink(op *wire.AddLink) (*wire.CdcReply, bool) {
-	return s.withStub(op.Anchor, &wire.MakeStub{Anchor: op.Anchor}, op.Dir, func(stub *wire.Stub) *wire.Verb {
+	begin := &wire.MakeStub{Anchor: op.Anchor, Source: op.Source}
+	return s.withStub(cmp.Or(op.Anchor, op.Source.GetDir()), begin, op.Dir, func(stub *wire.Stub) *wire.Verb {
 		return &wire.Verb{Verb: &wire.Verb_CreateEdge{CreateEdge: &wire.CreateEdge{
-			Dir: op.Dir, Name: op.Name, Target: stub.GetId(), Anchor: op.Anchor,
+			Dir: op.Dir, Name: op.Name, Target: stub.GetId(), Anchor: stub.GetAnchor(),
 			Usage: &wire.Usage{Bytes: stub.GetSize()},
 		}}}
 	})
@@ -39,11 +42,19 @@ func (s *steps) withStub(home uint64, begin *wire.MakeStub, dir uint64, name fun
 	}
 	end := &wire.SettleStub{Stub: stub.GetId(), Anchor: stub.GetAnchor(), First: begin.File != 0}
 	end.Refused = refusal != nil
-	if no, ok = s.must(stageLast, home, &wire.Verb{Verb: &wire.Verb_SettleStub{SettleStub: end}}); no == nil {
-		no = refusal
+	if s.t.rec.PlacesLink && len(s.newPlaces) == 1 {
+		end.Place, s.newPlaces = s.newPlaces[0], nil
 	}
-	if no != nil {
-		return &wire.CdcReply{Error: no}, ok
+	settled, no, ok := s.mustResult(stageLast, home, &wire.Verb{Verb: &wire.Verb_SettleStub{SettleStub: end}})
+	if no = cmp.Or(no, refusal); no != nil {
+		reply := &wire.CdcReply{Error: no}
+		if begin.Source != nil {
+			reply.Stub = &wire.Stub{Anchor: stub.GetAnchor()}
+		}
+		return reply, ok
+	}
+	if effect := settled.GetStub().GetEffect(); effect != nil {
+		stub = &wire.Stub{Id: stub.Id, Anchor: stub.Anchor, Size: stub.Size, Effect: effect}
 	}
 	return &wire.CdcReply{Id: stub.GetId(), Stub: stub, Time: edge.GetEdgeSeen().GetTime()}, ok
 }
@@ -61,6 +72,14 @@ func validateAnchorFile(op *wire.AnchorFile) *wire.Error {
 func validateAddLink(op *wire.AddLink) *wire.Error {
 	if e := validateName("cdc.AddLink", op.GetDir(), op.GetName()); e != nil {
 		return e
+	}
+	if from := op.Source; from != nil {
+		apart := eggs.InodeID(from.Dir).Shard() != eggs.InodeID(from.Target).Shard()
+		if op.Anchor != 0 || apart || from.Dir == op.Dir {
+			return refusal("cdc.AddLink", eggs.Invalid, op.Dir, op.Name,
+				"a source has no anchor, and is in another directory that is in the shard of its file")
+		}
+		return validateAnchorFile(from)
 	}
 	if !eggs.InodeID(op.Anchor).IsAnchor() {
 		return refusal("cdc.AddLink", eggs.Invalid, op.Dir, op.Name, "it takes the id of an anchor")

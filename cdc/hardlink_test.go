@@ -44,6 +44,14 @@ func (s *linkScene) linkRequest() *wire.CdcRequest {
 	return addLink(s.dir, "b", s.first.Anchor)
 }
 
+// shortRequest makes a new file s in the root the scene's file, and returns the request that anchors it and adds b.
+func (s *linkScene) shortRequest() *wire.CdcRequest {
+	s.file = s.testCluster.file(root, "s")
+	r := addLink(s.dir, "b", 0)
+	r.GetAddLink().Source = anchorFile(root, "s", s.file).GetAnchorFile()
+	return r
+}
+
 func (s *linkScene) apply(dir uint64, v *wire.Verb) *wire.ShardReply {
 	reply, err := s.shards.change(dir, v)
 	require.NoError(s.t, err)
@@ -99,11 +107,15 @@ func TestCrashOfHardLink(t *testing.T) {
 	}
 	replaces := func(name string) func(*linkScene) { return func(s *linkScene) { s.testCluster.file(s.dir, name) } }
 	removes := func(s *linkScene) { s.remove("a") }
+	short, replacesSource := (*linkScene).shortRequest, func(s *linkScene) { s.testCluster.file(root, "s") }
 	crashOnShards(t, seed.Sample(t, 4, 1), []scenario{
 		{"first link", linkScenario(anchor, nil), eggs.Other, 3, false},
 		{"first link of a replaced file", linkScenario(anchor, replaces("a")), eggs.Conflict, 3, false},
 		{"first link of a deleted file", linkScenario(anchor, removes), eggs.NotExist, 3, false},
 		{"first link twice", linkScenario(anchor, func(s *linkScene) { s.linkRequest() }), eggs.Conflict, 1, false},
+		{"short link", linkScenario(short, nil), eggs.Other, 3, false},
+		{"short link to a taken name", linkScenario(short, replaces("b")), eggs.Exist, 3, false},
+		{"short link of a replaced file", linkScenario(short, replacesSource), eggs.Conflict, 1, false},
 		{"link", linkScenario(add, nil), eggs.Other, 3, false},
 		{"link to a taken name", linkScenario(add, replaces("b")), eggs.Exist, 3, false},
 		{"link of a deleted file", linkScenario(add, removes), eggs.NotExist, 1, false},
@@ -143,6 +155,9 @@ func TestHardLinkRaces(t *testing.T) {
 		{"link, unlink of both names", add, 2, removes("a", "b"), eggs.Other, 0},
 		{"link, rename of the new name", add, 2, renames("b"), eggs.Other, 2},
 		{"link, creation of the name", add, 1, takes, eggs.Exist, 1},
+		{"short link, unlink of the new name", (*linkScene).shortRequest, 2, removes("b"), eggs.Other, 1},
+		{"short link, rename of the new name", (*linkScene).shortRequest, 2, renames("b"), eggs.Other, 2},
+		{"short link, creation of the name", (*linkScene).shortRequest, 1, takes, eggs.Exist, 1},
 		{"refused link, unlink of the last name", add, 1, func(s *linkScene) { takes(s); s.remove("a") }, eggs.Exist, 0},
 	} {
 		t.Run(fmt.Sprintf("%s after step %d", c.name, c.step), func(t *testing.T) {
@@ -161,6 +176,40 @@ func TestHardLinkRaces(t *testing.T) {
 					t.Errorf("the file has %d names, want %d", got, c.names)
 				}
 			})
+		})
+	}
+}
+
+// TestLinkAcrossUpgrade: a link that began before protocol 28 ends as it began, although a later leader finishes it.
+// Otherwise the shard would repeat its answer to a step without the place, and nobody would send that.
+func TestLinkAcrossUpgrade(t *testing.T) {
+	for step := 1; step <= 3; step++ {
+		synctest.Test(t, func(t *testing.T) {
+			s := newLinkScene(newWorldAt(t, newRealShards(t), wire.ShortLinksVersion-1))
+			r, file := s.linkRequest(), s.file
+			if reply, err := s.try(s.number(s.shortRequest())); eggs.KindOf(err) != eggs.Unavailable {
+				t.Fatalf("a source before the upgrade: %v, %v", reply, err)
+			}
+			s.quiesce()
+			s.inject(fault{set: func(w *testCluster, step int) {
+				w.after = atStep(step, func() {
+					w.want(w.do(factNode(1, 0, &wire.NodeFact{Address: "a:1", Protocol: wire.ShortLinksVersion})), eggs.Other)
+					w.group.lead(1)
+				}, errLost)
+			}}, step)
+			if reply := s.want(s.do(r), eggs.Other); len(reply.NewPlaces) != 1 || s.names(file) != 2 {
+				t.Errorf("upgrade after step %d: %v, and %d names", step, reply, s.names(file))
+			}
+			reply := s.want(s.do(addLink(s.dir, "c", s.first.Anchor)), eggs.Other)
+			known := s.shards.query(&wire.ShardQuery{
+				Shard: uint32(eggs.InodeID(file).Shard()),
+				Query: &wire.ShardQuery_StatLinks{StatLinks: &wire.StatLinks{Stubs: []uint64{reply.Id}}},
+			}).GetStatLinks().Links[0]
+			if len(reply.NewPlaces) != 0 || reply.Stub.Effect.GetNames() != 3 || known.Dir != s.dir || known.Name != "c" {
+				t.Errorf("the next link: %v, placed at %v", reply, known)
+			}
+			s.quiesce()
+			s.checkInvariants()
 		})
 	}
 }

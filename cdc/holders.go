@@ -13,6 +13,15 @@ func (e *engine) noteHolder(r *wire.CdcRequest) *wire.CdcRequest {
 	}
 }
 
+// holder returns the holder whose leases a stage does not recall, or 0. The sender of a first link does not know the
+// anchor, so it cannot invalidate what it has cached of that between the steps.
+func (s *steps) holder(stage uint32) uint64 {
+	if stage == stageLast && s.request().GetAddLink().GetSource() != nil {
+		return 0
+	}
+	return s.e.holder(s.t)
+}
+
 // holder returns the holder that sent a transaction's request, or 0.
 func (e *engine) holder(t *transaction) uint64 {
 	if isPreallocated(t.rec) {

@@ -117,7 +117,7 @@ func (s *steps) send(number uint32, at uint64, verbs []*wire.Verb) (*wire.ShardR
 	reply, err := s.e.shardSteps(at).submit(&wire.ShardRequest{
 		Shard: uint32(eggs.InodeID(at).Shard()),
 		Fence: &wire.Fence{Transaction: s.t.id, Step: number, Oldest: oldest},
-		Verbs: verbs, Holder: s.e.holder(s.t), Confinement: s.confinement(),
+		Verbs: verbs, Holder: s.holder(number >> 8), Confinement: s.confinement(),
 		Client: s.request().GetClient(), Registrations: s.registrations(number>>8, at),
 	}, expected, maxSteps, s.e.sendSteps)
 	s.e.backoff(s.t.id, 0) // others got their answers in the same batch

@@ -89,7 +89,11 @@ func resources(r *wire.CdcRequest, id uint64) []resource {
 	case *wire.CdcRequest_AnchorFile:
 		return []resource{{op.AnchorFile.Dir, op.AnchorFile.Name}}
 	case *wire.CdcRequest_AddLink:
-		return []resource{{op.AddLink.Dir, op.AddLink.Name}}
+		own := []resource{{op.AddLink.Dir, op.AddLink.Name}}
+		if from := op.AddLink.Source; from != nil {
+			own = append(own, resource{from.Dir, from.Name})
+		}
+		return own
 	case *wire.CdcRequest_HardUnlink:
 		return []resource{{op.HardUnlink.Dir, op.HardUnlink.Name}}
 	case *wire.CdcRequest_DeleteVersion:

@@ -28,6 +28,9 @@ func (c *Client) SupportsLinks() bool { return c.protocol() >= wire.LinksVersion
 // placesLinks reports whether anchors are known to have the places of their links.
 func (c *Client) placesLinks() bool { return c.protocol() >= wire.LinkPlacesVersion }
 
+// shortensLinks reports whether AddLink is known to accept a file without an anchor.
+func (c *Client) shortensLinks() bool { return c.protocol() >= wire.ShortLinksVersion }
+
 // storesActors reports whether the cluster records who has ended a name.
 func (c *Client) storesActors() bool { return c.protocol() >= wire.ActorVersion }
 

@@ -126,7 +126,10 @@ func (d *direct) tryRename(ctx context.Context, r *wire.RenameFile) (retry bool,
 		}
 		// A directory is replacing a directory.
 	}
-	source, err := d.lookupName(ctx, dir, r.From)
+	source, cached := d.c.meta.cachedEntry(dir, r.From) // a refused RenameFile invalidates it
+	if !cached || source.Target.IsDir() {
+		source, err = d.lookupName(ctx, dir, r.From)
+	}
 	switch {
 	case err != nil:
 		return false, err
@@ -152,6 +155,9 @@ func (d *direct) tryRename(ctx context.Context, r *wire.RenameFile) (retry bool,
 	moved := eggs.InodeID(reply.Id)
 	mayBeLink := source.Anchor != 0 || moved != source.Target
 	if d.c.renamesTouch() && !touchedByRename(eggs.InodeID(r.ToDir), moved, mayBeLink) {
+		if version, ok := d.c.meta.cachedEntry(source.Anchor, eggs.AnchorName); ok && moved == source.Target {
+			moved = version.Target // the shard would refuse the stub
+		}
 		err = d.c.touchRenamed(ctx, moved, r.ToDir)
 	}
 	return false, err

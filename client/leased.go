@@ -322,7 +322,7 @@ func (o *localChange) endTransaction(r *wire.CdcRequest, reply *wire.CdcReply, e
 	case *wire.CdcRequest_Mkdir:
 		e.Name, e.Target = x.Mkdir.Name, reply.Id
 	case *wire.CdcRequest_AddLink:
-		e.Name, e.Target, e.Anchor, added = x.AddLink.Name, reply.Stub.GetId(), x.AddLink.Anchor, 0
+		e.Name, e.Target, e.Anchor, added = x.AddLink.Name, reply.Stub.GetId(), reply.Stub.GetAnchor(), 0
 	case *wire.CdcRequest_Rmdir:
 		e.Name, added = x.Rmdir.Name, -added
 	default:

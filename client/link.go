@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/quota"
@@ -60,46 +61,70 @@ func (c *Client) Link(ctx context.Context, fromDir eggs.InodeID, from string, to
 	case eggs.KindOf(err) != eggs.NotExist:
 		return Attr{}, fail("Link", toDir, to, err)
 	}
-	file, err := c.anchored(ctx, fromDir, from, toDir)
-	if err != nil {
-		return Attr{}, fail("Link", fromDir, from, err)
+	for try := 1; ; try++ {
+		e, err := c.meta.lookup(ctx, fromDir, from)
+		if err == nil && e.Target.IsDir() {
+			err = eggs.E("", eggs.IsDir, "a directory cannot have hard links")
+		}
+		if err == nil && e.Anchor == 0 {
+			e.Attr.Anchor = 0 // the name decides: the attributes may be of a later moment
+			err = c.CheckLinkQuota(ctx, e.Attr, toDir)
+		}
+		if err != nil {
+			return Attr{}, fail("Link", fromDir, from, err)
+		}
+		switch now, err := c.LinkFound(ctx, fromDir, from, e.Attr, toDir, to); {
+		case e.Attr.Anchor != 0:
+			return now, err
+		case eggs.KindOf(err) != eggs.Conflict || try == lookupTries:
+			return Attr{}, fail("Link", fromDir, from, err)
+		}
 	}
-	if err := c.AddLink(ctx, file, toDir, to); err != nil {
-		return Attr{}, err
-	}
-	now, err := c.meta.linkedFile(ctx, file.Anchor)
-	if eggs.KindOf(err) == eggs.NotExist { // all names have been removed since
-		return *file, nil
-	}
-	if err != nil {
-		return Attr{}, fail("Link", toDir, to, indeterminate(err))
-	}
-	return *now, nil
 }
 
-// anchored returns the attributes of the file that has a name, after giving it an anchor if it has none. It
-// gives none to a file that exceeds a quota of toDir.
-func (c *Client) anchored(ctx context.Context, dir eggs.InodeID, name string, toDir eggs.InodeID) (
-	file *Attr, err error,
-) {
-	for range lookupTries {
-		var e Entry
-		switch e, err = c.meta.lookup(ctx, dir, name); {
-		case err != nil:
-			return nil, err
-		case e.Target.IsDir():
-			return nil, eggs.E("", eggs.IsDir, "a directory cannot have hard links")
-		case e.Anchor != 0:
-			return e.Attr, nil
+// LinkFound is Link for the file that a lookup has found at from. It does Linker's Anchor, unless file.Anchor is set,
+// and AddLink, if possible in one request. It sets file.Anchor as soon as that is known, also if AddLink then fails.
+func (c *Client) LinkFound(
+	ctx context.Context, fromDir eggs.InodeID, from string, file *Attr, toDir eggs.InodeID, to string,
+) (_ Attr, err error) {
+	if file.Anchor == 0 && file.ID.Shard() == fromDir.Shard() && c.shortensLinks() {
+		// The anchor knows its place at once, so the policies that it copies need not be the latest.
+		source, err := c.linkSource(ctx, fromDir, from, file, c.ownTags)
+		if err != nil {
+			return Attr{}, err
 		}
-		if err := c.CheckLinkQuota(ctx, e.Attr, toDir); err != nil {
-			return nil, err
+		stub, err := c.addLink(ctx, file, source, toDir, to)
+		if file.Anchor = eggs.InodeID(stub.GetAnchor()); err == nil {
+			return c.afterLink(ctx, *file, stub.GetEffect()), nil
 		}
-		if e.Attr.Anchor, err = c.Anchor(ctx, dir, name, e.Attr); eggs.KindOf(err) != eggs.Conflict {
-			return e.Attr, err
+		if k := eggs.KindOf(err); file.Anchor != 0 || k != eggs.Exist && k != eggs.NotExist {
+			return Attr{}, err
+		}
+		// Nothing has changed, and either name can be the cause. Separate requests tell which.
+	}
+	if file.Anchor == 0 {
+		if file.Anchor, err = c.Anchor(ctx, fromDir, from, file); err != nil {
+			return Attr{}, err
 		}
 	}
-	return nil, err
+	stub, err := c.addLink(ctx, file, nil, toDir, to)
+	if err != nil {
+		return Attr{}, err
+	}
+	return c.afterLink(ctx, *file, stub.GetEffect()), nil
+}
+
+// afterLink returns the attributes of a file that has got a name. It looks them up only if more than that has changed.
+func (c *Client) afterLink(ctx context.Context, a Attr, e *wire.LinkEffect) Attr {
+	if e.GetFile() == uint64(a.ID) && eggs.Time(e.GetCtimeBefore()) == a.Ctime {
+		a.Links, a.Ctime = e.GetNames(), eggs.Time(e.GetCtime())
+		return a
+	}
+	if now, err := c.meta.linkedFile(ctx, a.Anchor); err == nil {
+		return *now
+	}
+	a.Links = cmp.Or(e.GetNames(), max(a.Links, 1)+1) // the link exists, so it is reported even if the lookup fails
+	return a
 }
 
 // CheckLinkQuota implements Linker.
@@ -117,12 +142,9 @@ func (c *Client) CheckLinkQuota(ctx context.Context, file *Attr, dir eggs.InodeI
 
 // Anchor implements Linker.
 func (c *Client) Anchor(ctx context.Context, dir eggs.InodeID, name string, file *Attr) (eggs.InodeID, error) {
-	policies, err := c.policiesBelowRoot(ctx, dir)
+	v, err := c.linkSource(ctx, dir, name, file, c.statTags)
 	if err != nil {
-		return 0, fail("Anchor", dir, name, err)
-	}
-	v := &wire.AnchorFile{
-		Dir: uint64(dir), Name: name, Target: uint64(file.ID), First: uint64(file.First), Policies: policies,
+		return 0, err
 	}
 	stub, err := c.sendLink(ctx, dir, file.ID,
 		&wire.Verb{Verb: &wire.Verb_AnchorFile{AnchorFile: v}},
@@ -135,7 +157,15 @@ func (c *Client) Anchor(ctx context.Context, dir eggs.InodeID, name string, file
 
 // AddLink implements Linker.
 func (c *Client) AddLink(ctx context.Context, file *Attr, dir eggs.InodeID, name string) error {
-	err := eggs.CheckName(name)
+	_, err := c.addLink(ctx, file, nil, dir, name)
+	return err
+}
+
+// addLink is AddLink. A file without an anchor needs a source.
+func (c *Client) addLink(ctx context.Context, file *Attr, source *wire.AnchorFile, dir eggs.InodeID, name string) (
+	stub *wire.Stub, err error,
+) {
+	err = eggs.CheckName(name)
 	var f effective
 	if err == nil {
 		f, err = c.effective(ctx, dir)
@@ -148,13 +178,13 @@ func (c *Client) AddLink(ctx context.Context, file *Attr, dir eggs.InodeID, name
 		err = c.checkAbove(ctx, f.quotas, dir, "", quota.Usage{Bytes: file.Size, Files: 1}, nil)
 	}
 	if err == nil {
-		v := &wire.AddLink{Dir: uint64(dir), Name: name, Anchor: uint64(file.Anchor)}
-		_, err = c.sendLink(ctx, dir, file.Anchor,
+		v := &wire.AddLink{Dir: uint64(dir), Name: name, Anchor: uint64(file.Anchor), Source: source}
+		stub, err = c.sendLink(ctx, dir, cmp.Or(file.Anchor, file.ID),
 			&wire.Verb{Verb: &wire.Verb_AddLink{AddLink: v}},
 			&wire.CdcRequest{Op: &wire.CdcRequest_AddLink{AddLink: v}})
-		c.policy.forget(file.Anchor)
+		c.policy.forget(cmp.Or(file.Anchor, eggs.InodeID(stub.GetAnchor())))
 	}
-	return failIn("AddLink", dir, name, err)
+	return stub, failIn("AddLink", dir, name, err)
 }
 
 // sendLink sends a verb if a directory and a file are in one shard, and otherwise the same operation to the
@@ -184,24 +214,34 @@ func (c *Client) ResizeLink(ctx context.Context, dir eggs.InodeID, name string, 
 	return failIn("ResizeLink", dir, name, err)
 }
 
-// policiesBelowRoot returns the tags that a directory has, or inherits from another one than the root of its volume or
-// of the cluster, except for quotas and versions. It bypasses the policy cache, since an anchor keeps the result.
-func (c *Client) policiesBelowRoot(ctx context.Context, dir eggs.InodeID) (*wire.Policies, error) {
-	all := &wire.Policies{}
-	for depth := 0; dir != eggs.Root && dir != 0 && depth < policyDepth; depth++ {
-		a, err := c.meta.stat(ctx, dir)
+// linkSource returns the request for a file's anchor. It has the tags that the directory has, or inherits from another
+// one than the root of its volume or of the cluster, except for quotas and versions.
+func (c *Client) linkSource(ctx context.Context, in eggs.InodeID, name string, file *Attr, tagsOf tagSource) (
+	*wire.AnchorFile, error,
+) {
+	all, now := &wire.Policies{}, time.Now()
+	for dir, depth := in, 0; dir != eggs.Root && dir != 0 && depth < policyDepth; depth++ {
+		a, err := tagsOf(ctx, dir, now)
 		if err != nil {
-			return nil, err
+			return nil, fail("Anchor", in, name, err)
 		}
-		if a.IsVolume() {
+		if a.volume == dir {
 			break
 		}
-		own := a.Policies
+		own := a.tags
 		all.Snapshot, all.Span = cmp.Or(all.Snapshot, own.GetSnapshot()), cmp.Or(all.Span, own.GetSpan())
 		all.Stripe, all.Inline = cmp.Or(all.Stripe, own.GetStripe()), cmp.Or(all.Inline, own.GetInline())
-		all.Files, dir = cmp.Or(all.Files, own.GetFiles()), a.Owner
+		all.Files, dir = cmp.Or(all.Files, own.GetFiles()), a.owner
 	}
-	return all, nil
+	return &wire.AnchorFile{
+		Dir: uint64(in), Name: name, Target: uint64(file.ID), First: uint64(file.First), Policies: all,
+	}, nil
+}
+
+// statTags is a tagSource for linkSource that bypasses the policy cache.
+func (c *Client) statTags(ctx context.Context, dir eggs.InodeID, _ time.Time) (ownTags, error) {
+	a, err := c.meta.stat(ctx, dir)
+	return ownTags{tags: a.Policies, owner: a.Owner, volume: a.Volume}, err
 }
 
 // linkedFile returns the attributes of the current version of an anchor's file. Kind NotExist if it has no name left.

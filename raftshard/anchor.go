@@ -12,6 +12,9 @@ const firstVersionTime = 1
 // knowsLinks reports whether all replicas know the verbs of hard links: see knowsVersions.
 func (a *apply) knowsLinks() bool { return a.version() >= wire.LinksVersion }
 
+// shortensLinks reports whether all replicas know the source, the place and the effect of a new link.
+func (a *apply) shortensLinks() bool { return a.version() >= wire.ShortLinksVersion }
+
 // stubs returns how many stubs keep an anchor's file.
 func (d *DirectoryRecord) stubs() uint64 { return d.Names + d.Pending }
 

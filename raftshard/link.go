@@ -51,7 +51,7 @@ func (a *apply) addLink(v *wire.AddLink) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	made, err := a.makeStub(&wire.MakeStub{Anchor: v.Anchor, Volume: p.rec.Volume})
+	made, err := a.makeStub(&wire.MakeStub{Anchor: v.Anchor, Source: v.Source, Volume: p.rec.Volume})
 	if err != nil {
 		return nil, err
 	}
@@ -65,15 +65,22 @@ func (a *apply) addLink(v *wire.AddLink) (*wire.Result, error) {
 	}
 	a.linkName(&p, e, nil)
 	a.endReservation(&p)
-	_, err = a.settleStub(&wire.SettleStub{Stub: stub.Id, Anchor: stub.Anchor})
+	settled, err := a.settleStub(&wire.SettleStub{Stub: stub.Id, Anchor: stub.Anchor})
+	stub.Effect = settled.GetStub().GetEffect()
 	a.placeAtOnce(stub)
 	return made, err
 }
 
-// makeStub creates a pending stub, and with a file also its anchor.
+// makeStub creates a pending stub, and with a file or a source also its anchor.
 func (a *apply) makeStub(v *wire.MakeStub) (*wire.Result, error) {
 	anchor, find := v.Anchor, a.settledEntry
-	if v.File != 0 {
+	if v.Source != nil && a.shortensLinks() {
+		first, err := a.anchorFile(v.Source)
+		if err != nil {
+			return nil, err
+		}
+		anchor = first.GetStub().Anchor
+	} else if v.File != 0 {
 		made, err := a.makeAnchor(v.File, v.Policies)
 		if err != nil {
 			return nil, err
@@ -152,6 +159,15 @@ func locksAgainstLink(v *wire.AnchorFile) (all []*wire.NameLocks) {
 	return all
 }
 
+// settleAndPlace is the last step of a link. The place counts even if the link has left it since.
+func (a *apply) settleAndPlace(v *wire.SettleStub) (*wire.Result, error) {
+	settled, err := a.settleStub(v)
+	if err == nil && v.Place != nil && a.shortensLinks() {
+		_, err = a.placeLink(&wire.PlaceLink{Link: v.Place})
+	}
+	return settled, err
+}
+
 // settleStub ends the pending state of a stub. Unless it is the first, it may have been dropped by now.
 func (a *apply) settleStub(v *wire.SettleStub) (*wire.Result, error) {
 	id := eggs.InodeID(v.Stub)
@@ -180,10 +196,20 @@ func (a *apply) settleStub(v *wire.SettleStub) (*wire.Result, error) {
 			a.markVersion(&p, e.Target)
 			a.stubsChanged(&p, e)
 		} else {
-			a.namesChanged(&p, e)
+			return a.nameAdded(&p, e), nil
 		}
 	}
 	return nil, nil
+}
+
+// nameAdded is namesChanged for a new name. Its result spares link(2) a query for the file's attributes.
+func (a *apply) nameAdded(p *dirEntry, e *EdgeRecord) *wire.Result {
+	before := a.files.get(a.tx, eggs.InodeID(e.Target)).GetCtime()
+	if a.namesChanged(p, e); !a.shortensLinks() {
+		return nil
+	}
+	effect := &wire.LinkEffect{File: e.Target, Names: p.rec.Names, CtimeBefore: before, Ctime: int64(a.now)}
+	return stubResult(&wire.Stub{Effect: effect})
 }
 
 // resizeLink updates the size with which a link counts in the usage of its directory.

@@ -38,6 +38,9 @@ func (o *obstacles) ofRequest(req *wire.ShardRequest) {
 			o.ofName(x.Symlink.GetDir(), x.Symlink.GetName(), req.Client)
 		case *wire.Verb_AddLink:
 			o.ofName(x.AddLink.GetDir(), x.AddLink.GetName(), req.Client)
+			o.ofLinkSource(x.AddLink.GetSource(), req.Client)
+		case *wire.Verb_MakeStub:
+			o.ofLinkSource(x.MakeStub.GetSource(), req.Client)
 		case *wire.Verb_AnchorFile:
 			o.ofLinkSource(x.AnchorFile, req.Client)
 		case *wire.Verb_Retarget:
@@ -111,6 +114,9 @@ func (o *obstacles) ofLocks(id, client uint64, l *wire.NameLocks) {
 }
 
 func (o *obstacles) ofLinkSource(v *wire.AnchorFile, client uint64) {
+	if v == nil {
+		return
+	}
 	for _, l := range locksAgainstLink(v) {
 		o.ofLocks(v.GetDir(), client, l)
 	}

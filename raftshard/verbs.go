@@ -143,5 +143,5 @@ var stepHandlers = map[string]handler{
 	"EndLink":           handle((*wire.Verb).GetEndLink, (*apply).endLink),
 	"MakeStub":          handle((*wire.Verb).GetMakeStub, (*apply).makeStub),
 	"Retarget":          handle((*wire.Verb).GetRetarget, (*apply).retarget),
-	"SettleStub":        handle((*wire.Verb).GetSettleStub, (*apply).settleStub),
+	"SettleStub":        handle((*wire.Verb).GetSettleStub, (*apply).settleAndPlace),
 }

@@ -3392,13 +3392,14 @@ func (x *CdcDone) GetReply() *CdcReply {
 // The records that the CDC stores, besides NodeFact, DiskFact, PutReplicas, PutCluster and sessions.
 type CdcTransaction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Request       *CdcRequest            `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`                 // the request that began it, identified by session and sequence
-	Begun         int64                  `protobuf:"varint,2,opt,name=begun,proto3" json:"begun,omitempty"`                    // group time
-	Id            uint64                 `protobuf:"fixed64,3,opt,name=id,proto3" json:"id,omitempty"`                         // mkdir, spare: the allocated directory id
-	Spare         uint64                 `protobuf:"varint,4,opt,name=spare,proto3" json:"spare,omitempty"`                    // mkdir: the spare that it took, whose id this is, or 0
-	Spoilt        bool                   `protobuf:"varint,5,opt,name=spoilt,proto3" json:"spoilt,omitempty"`                  // of a spare, which has no request: it may no longer be taken
-	OneStep       bool                   `protobuf:"varint,6,opt,name=one_step,json=oneStep,proto3" json:"one_step,omitempty"` // its directories are in one shard, and one step does it all. Since version 9
-	Volume        uint64                 `protobuf:"fixed64,7,opt,name=volume,proto3" json:"volume,omitempty"`                 // of the directories whose names it changes. Since version 15
+	Request       *CdcRequest            `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`                          // the request that began it, identified by session and sequence
+	Begun         int64                  `protobuf:"varint,2,opt,name=begun,proto3" json:"begun,omitempty"`                             // group time
+	Id            uint64                 `protobuf:"fixed64,3,opt,name=id,proto3" json:"id,omitempty"`                                  // mkdir, spare: the allocated directory id
+	Spare         uint64                 `protobuf:"varint,4,opt,name=spare,proto3" json:"spare,omitempty"`                             // mkdir: the spare that it took, whose id this is, or 0
+	Spoilt        bool                   `protobuf:"varint,5,opt,name=spoilt,proto3" json:"spoilt,omitempty"`                           // of a spare, which has no request: it may no longer be taken
+	OneStep       bool                   `protobuf:"varint,6,opt,name=one_step,json=oneStep,proto3" json:"one_step,omitempty"`          // its directories are in one shard, and one step does it all. Since version 9
+	Volume        uint64                 `protobuf:"fixed64,7,opt,name=volume,proto3" json:"volume,omitempty"`                          // of the directories whose names it changes. Since version 15
+	PlacesLink    bool                   `protobuf:"varint,8,opt,name=places_link,json=placesLink,proto3" json:"places_link,omitempty"` // its SettleStub has the place of the link. Since version 28
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3480,6 +3481,13 @@ func (x *CdcTransaction) GetVolume() uint64 {
 		return x.Volume
 	}
 	return 0
+}
+
+func (x *CdcTransaction) GetPlacesLink() bool {
+	if x != nil {
+		return x.PlacesLink
+	}
+	return false
 }
 
 type CdcState struct {
@@ -3976,7 +3984,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x0eskip_schedules\x18\f \x01(\bR\rskipSchedules\"V\n" +
 	"\aCdcDone\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12)\n" +
-	"\x05reply\x18\x02 \x01(\v2\x13.eggs.wire.CdcReplyR\x05reply\"\xc8\x01\n" +
+	"\x05reply\x18\x02 \x01(\v2\x13.eggs.wire.CdcReplyR\x05reply\"\xe9\x01\n" +
 	"\x0eCdcTransaction\x12/\n" +
 	"\arequest\x18\x01 \x01(\v2\x15.eggs.wire.CdcRequestR\arequest\x12\x14\n" +
 	"\x05begun\x18\x02 \x01(\x03R\x05begun\x12\x0e\n" +
@@ -3984,7 +3992,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x05spare\x18\x04 \x01(\x04R\x05spare\x12\x16\n" +
 	"\x06spoilt\x18\x05 \x01(\bR\x06spoilt\x12\x19\n" +
 	"\bone_step\x18\x06 \x01(\bR\aoneStep\x12\x16\n" +
-	"\x06volume\x18\a \x01(\x06R\x06volume\"\xd1\x02\n" +
+	"\x06volume\x18\a \x01(\x06R\x06volume\x12\x1f\n" +
+	"\vplaces_link\x18\b \x01(\bR\n" +
+	"placesLink\"\xd1\x02\n" +
 	"\bCdcState\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12)\n" +

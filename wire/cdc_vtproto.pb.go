@@ -3329,6 +3329,16 @@ func (m *CdcTransaction) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.PlacesLink {
+		i--
+		if m.PlacesLink {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.Volume != 0 {
 		i -= 8
 		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Volume))
@@ -4968,6 +4978,9 @@ func (m *CdcTransaction) SizeVT() (n int) {
 	}
 	if m.Volume != 0 {
 		n += 9
+	}
+	if m.PlacesLink {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -12908,6 +12921,26 @@ func (m *CdcTransaction) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Volume = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field PlacesLink", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.PlacesLink = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -74,7 +74,7 @@ func (x RecordSearch_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordSearch_Step.Descriptor instead.
 func (RecordSearch_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89, 0}
 }
 
 type ListUnsafe_Class int32
@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{161, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{162, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -4530,10 +4530,13 @@ func (x *AnchorFile) GetPolicies() *Policies {
 // AddLink gives the file of an anchor another name, and returns Stub. It fails with Exist if the name is taken, and with
 // NotExist if the file has no name left. A shard accepts it if the anchor is in that shard, and the CDC in any case.
 type AddLink struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Anchor        uint64                 `protobuf:"fixed64,3,opt,name=anchor,proto3" json:"anchor,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Dir    uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Anchor uint64                 `protobuf:"fixed64,3,opt,name=anchor,proto3" json:"anchor,omitempty"`
+	// Instead of anchor: a file in the shard of its directory, which first gets one. If the CDC refuses the new name after
+	// that, its reply has a Stub with only the anchor. Since version 28.
+	Source        *AnchorFile `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4589,12 +4592,20 @@ func (x *AddLink) GetAnchor() uint64 {
 	return 0
 }
 
+func (x *AddLink) GetSource() *AnchorFile {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
 // Stub describes the stub of a link. size is that of the file.
 type Stub struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
 	Anchor        uint64                 `protobuf:"fixed64,2,opt,name=anchor,proto3" json:"anchor,omitempty"`
 	Size          uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Effect        *LinkEffect            `protobuf:"bytes,4,opt,name=effect,proto3" json:"effect,omitempty"` // of AddLink and SettleStub, unless the new name was dropped first. Since version 28
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4650,6 +4661,82 @@ func (x *Stub) GetSize() uint64 {
 	return 0
 }
 
+func (x *Stub) GetEffect() *LinkEffect {
+	if x != nil {
+		return x.Effect
+	}
+	return nil
+}
+
+// LinkEffect is how a new name has changed the attributes of a file's current version.
+type LinkEffect struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Names         uint64                 `protobuf:"varint,2,opt,name=names,proto3" json:"names,omitempty"`
+	CtimeBefore   int64                  `protobuf:"varint,3,opt,name=ctime_before,json=ctimeBefore,proto3" json:"ctime_before,omitempty"`
+	Ctime         int64                  `protobuf:"varint,4,opt,name=ctime,proto3" json:"ctime,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LinkEffect) Reset() {
+	*x = LinkEffect{}
+	mi := &file_wire_shard_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LinkEffect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LinkEffect) ProtoMessage() {}
+
+func (x *LinkEffect) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LinkEffect.ProtoReflect.Descriptor instead.
+func (*LinkEffect) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *LinkEffect) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *LinkEffect) GetNames() uint64 {
+	if x != nil {
+		return x.Names
+	}
+	return 0
+}
+
+func (x *LinkEffect) GetCtimeBefore() int64 {
+	if x != nil {
+		return x.CtimeBefore
+	}
+	return 0
+}
+
+func (x *LinkEffect) GetCtime() int64 {
+	if x != nil {
+		return x.Ctime
+	}
+	return 0
+}
+
 // EndedLink is a link whose name was removed or replaced. Its anchor counts it until DropLink.
 type EndedLink struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4661,7 +4748,7 @@ type EndedLink struct {
 
 func (x *EndedLink) Reset() {
 	*x = EndedLink{}
-	mi := &file_wire_shard_proto_msgTypes[37]
+	mi := &file_wire_shard_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4673,7 +4760,7 @@ func (x *EndedLink) String() string {
 func (*EndedLink) ProtoMessage() {}
 
 func (x *EndedLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[37]
+	mi := &file_wire_shard_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4686,7 +4773,7 @@ func (x *EndedLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedLink.ProtoReflect.Descriptor instead.
 func (*EndedLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{37}
+	return file_wire_shard_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *EndedLink) GetStub() uint64 {
@@ -4715,7 +4802,7 @@ type DropLink struct {
 
 func (x *DropLink) Reset() {
 	*x = DropLink{}
-	mi := &file_wire_shard_proto_msgTypes[38]
+	mi := &file_wire_shard_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4727,7 +4814,7 @@ func (x *DropLink) String() string {
 func (*DropLink) ProtoMessage() {}
 
 func (x *DropLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[38]
+	mi := &file_wire_shard_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4740,7 +4827,7 @@ func (x *DropLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropLink.ProtoReflect.Descriptor instead.
 func (*DropLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{38}
+	return file_wire_shard_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DropLink) GetStub() uint64 {
@@ -4769,7 +4856,7 @@ type ForgetLink struct {
 
 func (x *ForgetLink) Reset() {
 	*x = ForgetLink{}
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4781,7 +4868,7 @@ func (x *ForgetLink) String() string {
 func (*ForgetLink) ProtoMessage() {}
 
 func (x *ForgetLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4794,7 +4881,7 @@ func (x *ForgetLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetLink.ProtoReflect.Descriptor instead.
 func (*ForgetLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{39}
+	return file_wire_shard_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ForgetLink) GetStub() uint64 {
@@ -4826,7 +4913,7 @@ type ResizeLink struct {
 
 func (x *ResizeLink) Reset() {
 	*x = ResizeLink{}
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4838,7 +4925,7 @@ func (x *ResizeLink) String() string {
 func (*ResizeLink) ProtoMessage() {}
 
 func (x *ResizeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4851,7 +4938,7 @@ func (x *ResizeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeLink.ProtoReflect.Descriptor instead.
 func (*ResizeLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{40}
+	return file_wire_shard_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ResizeLink) GetDir() uint64 {
@@ -4907,7 +4994,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4919,7 +5006,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4932,7 +5019,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{41}
+	return file_wire_shard_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Link) GetStub() uint64 {
@@ -5001,7 +5088,7 @@ type PlaceLink struct {
 
 func (x *PlaceLink) Reset() {
 	*x = PlaceLink{}
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5013,7 +5100,7 @@ func (x *PlaceLink) String() string {
 func (*PlaceLink) ProtoMessage() {}
 
 func (x *PlaceLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5026,7 +5113,7 @@ func (x *PlaceLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLink.ProtoReflect.Descriptor instead.
 func (*PlaceLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{42}
+	return file_wire_shard_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PlaceLink) GetLink() *Link {
@@ -5047,7 +5134,7 @@ type CountLink struct {
 
 func (x *CountLink) Reset() {
 	*x = CountLink{}
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5059,7 +5146,7 @@ func (x *CountLink) String() string {
 func (*CountLink) ProtoMessage() {}
 
 func (x *CountLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5072,7 +5159,7 @@ func (x *CountLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountLink.ProtoReflect.Descriptor instead.
 func (*CountLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{43}
+	return file_wire_shard_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CountLink) GetLink() *Link {
@@ -5092,7 +5179,7 @@ type RecheckLink struct {
 
 func (x *RecheckLink) Reset() {
 	*x = RecheckLink{}
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5104,7 +5191,7 @@ func (x *RecheckLink) String() string {
 func (*RecheckLink) ProtoMessage() {}
 
 func (x *RecheckLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5117,7 +5204,7 @@ func (x *RecheckLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecheckLink.ProtoReflect.Descriptor instead.
 func (*RecheckLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{44}
+	return file_wire_shard_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RecheckLink) GetLink() *Link {
@@ -5137,7 +5224,7 @@ type ScanLinks struct {
 
 func (x *ScanLinks) Reset() {
 	*x = ScanLinks{}
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5149,7 +5236,7 @@ func (x *ScanLinks) String() string {
 func (*ScanLinks) ProtoMessage() {}
 
 func (x *ScanLinks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5162,7 +5249,7 @@ func (x *ScanLinks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanLinks.ProtoReflect.Descriptor instead.
 func (*ScanLinks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{45}
+	return file_wire_shard_proto_rawDescGZIP(), []int{46}
 }
 
 // ListLinks returns the known places of an anchor's links, by stub.
@@ -5177,7 +5264,7 @@ type ListLinks struct {
 
 func (x *ListLinks) Reset() {
 	*x = ListLinks{}
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5189,7 +5276,7 @@ func (x *ListLinks) String() string {
 func (*ListLinks) ProtoMessage() {}
 
 func (x *ListLinks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5202,7 +5289,7 @@ func (x *ListLinks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinks.ProtoReflect.Descriptor instead.
 func (*ListLinks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{46}
+	return file_wire_shard_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListLinks) GetAnchor() uint64 {
@@ -5237,7 +5324,7 @@ type StatLinks struct {
 
 func (x *StatLinks) Reset() {
 	*x = StatLinks{}
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5249,7 +5336,7 @@ func (x *StatLinks) String() string {
 func (*StatLinks) ProtoMessage() {}
 
 func (x *StatLinks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5262,7 +5349,7 @@ func (x *StatLinks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatLinks.ProtoReflect.Descriptor instead.
 func (*StatLinks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{47}
+	return file_wire_shard_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StatLinks) GetStubs() []uint64 {
@@ -5285,7 +5372,7 @@ type Links struct {
 
 func (x *Links) Reset() {
 	*x = Links{}
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5297,7 +5384,7 @@ func (x *Links) String() string {
 func (*Links) ProtoMessage() {}
 
 func (x *Links) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5310,7 +5397,7 @@ func (x *Links) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Links.ProtoReflect.Descriptor instead.
 func (*Links) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{48}
+	return file_wire_shard_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Links) GetLinks() []*Link {
@@ -5354,7 +5441,7 @@ type FormerPolicy struct {
 
 func (x *FormerPolicy) Reset() {
 	*x = FormerPolicy{}
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5366,7 +5453,7 @@ func (x *FormerPolicy) String() string {
 func (*FormerPolicy) ProtoMessage() {}
 
 func (x *FormerPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5379,7 +5466,7 @@ func (x *FormerPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerPolicy.ProtoReflect.Descriptor instead.
 func (*FormerPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{49}
+	return file_wire_shard_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *FormerPolicy) GetUntil() int64 {
@@ -5411,13 +5498,14 @@ type MakeStub struct {
 	File          uint64                 `protobuf:"fixed64,2,opt,name=file,proto3" json:"file,omitempty"`
 	Policies      *Policies              `protobuf:"bytes,3,opt,name=policies,proto3" json:"policies,omitempty"`
 	Volume        uint64                 `protobuf:"fixed64,4,opt,name=volume,proto3" json:"volume,omitempty"`
+	Source        *AnchorFile            `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"` // as in AddLink. Since version 28
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MakeStub) Reset() {
 	*x = MakeStub{}
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5429,7 +5517,7 @@ func (x *MakeStub) String() string {
 func (*MakeStub) ProtoMessage() {}
 
 func (x *MakeStub) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5442,7 +5530,7 @@ func (x *MakeStub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeStub.ProtoReflect.Descriptor instead.
 func (*MakeStub) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{50}
+	return file_wire_shard_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MakeStub) GetAnchor() uint64 {
@@ -5473,6 +5561,13 @@ func (x *MakeStub) GetVolume() uint64 {
 	return 0
 }
 
+func (x *MakeStub) GetSource() *AnchorFile {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
 // Retarget points the edge of an AnchorFile to the file's first stub. The edge keeps its time.
 type Retarget struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5484,7 +5579,7 @@ type Retarget struct {
 
 func (x *Retarget) Reset() {
 	*x = Retarget{}
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5496,7 +5591,7 @@ func (x *Retarget) String() string {
 func (*Retarget) ProtoMessage() {}
 
 func (x *Retarget) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5509,7 +5604,7 @@ func (x *Retarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retarget.ProtoReflect.Descriptor instead.
 func (*Retarget) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{51}
+	return file_wire_shard_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Retarget) GetFile() *AnchorFile {
@@ -5533,13 +5628,14 @@ type SettleStub struct {
 	Anchor        uint64                 `protobuf:"fixed64,2,opt,name=anchor,proto3" json:"anchor,omitempty"`
 	Refused       bool                   `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`
 	First         bool                   `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"`
+	Place         *Link                  `protobuf:"bytes,5,opt,name=place,proto3" json:"place,omitempty"` // as in PlaceLink. Since version 28
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SettleStub) Reset() {
 	*x = SettleStub{}
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5551,7 +5647,7 @@ func (x *SettleStub) String() string {
 func (*SettleStub) ProtoMessage() {}
 
 func (x *SettleStub) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5564,7 +5660,7 @@ func (x *SettleStub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleStub.ProtoReflect.Descriptor instead.
 func (*SettleStub) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{52}
+	return file_wire_shard_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SettleStub) GetStub() uint64 {
@@ -5595,6 +5691,13 @@ func (x *SettleStub) GetFirst() bool {
 	return false
 }
 
+func (x *SettleStub) GetPlace() *Link {
+	if x != nil {
+		return x.Place
+	}
+	return nil
+}
+
 // Reserve implements O_EXCL. It fails with Exist if the name has a current edge or a live reservation of another
 // session. A reservation is invisible. It ends with LinkFile, Release, its session, or its deadline, which is like that
 // of a file under construction. free_since is as in LinkFile.
@@ -5609,7 +5712,7 @@ type Reserve struct {
 
 func (x *Reserve) Reset() {
 	*x = Reserve{}
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5621,7 +5724,7 @@ func (x *Reserve) String() string {
 func (*Reserve) ProtoMessage() {}
 
 func (x *Reserve) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5634,7 +5737,7 @@ func (x *Reserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserve.ProtoReflect.Descriptor instead.
 func (*Reserve) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{53}
+	return file_wire_shard_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Reserve) GetDir() uint64 {
@@ -5668,7 +5771,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5680,7 +5783,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5693,7 +5796,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{54}
+	return file_wire_shard_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Release) GetDir() uint64 {
@@ -5721,7 +5824,7 @@ type Scrap struct {
 
 func (x *Scrap) Reset() {
 	*x = Scrap{}
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5733,7 +5836,7 @@ func (x *Scrap) String() string {
 func (*Scrap) ProtoMessage() {}
 
 func (x *Scrap) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5746,7 +5849,7 @@ func (x *Scrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scrap.ProtoReflect.Descriptor instead.
 func (*Scrap) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{55}
+	return file_wire_shard_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Scrap) GetFile() uint64 {
@@ -5789,7 +5892,7 @@ type SetAttr struct {
 
 func (x *SetAttr) Reset() {
 	*x = SetAttr{}
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5801,7 +5904,7 @@ func (x *SetAttr) String() string {
 func (*SetAttr) ProtoMessage() {}
 
 func (x *SetAttr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5814,7 +5917,7 @@ func (x *SetAttr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAttr.ProtoReflect.Descriptor instead.
 func (*SetAttr) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{56}
+	return file_wire_shard_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetAttr) GetId() uint64 {
@@ -5913,7 +6016,7 @@ type NoteReads struct {
 
 func (x *NoteReads) Reset() {
 	*x = NoteReads{}
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5925,7 +6028,7 @@ func (x *NoteReads) String() string {
 func (*NoteReads) ProtoMessage() {}
 
 func (x *NoteReads) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5938,7 +6041,7 @@ func (x *NoteReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteReads.ProtoReflect.Descriptor instead.
 func (*NoteReads) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{57}
+	return file_wire_shard_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *NoteReads) GetFiles() []uint64 {
@@ -5965,7 +6068,7 @@ type ReadsNoted struct {
 
 func (x *ReadsNoted) Reset() {
 	*x = ReadsNoted{}
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5977,7 +6080,7 @@ func (x *ReadsNoted) String() string {
 func (*ReadsNoted) ProtoMessage() {}
 
 func (x *ReadsNoted) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5990,7 +6093,7 @@ func (x *ReadsNoted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadsNoted.ProtoReflect.Descriptor instead.
 func (*ReadsNoted) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{58}
+	return file_wire_shard_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ReadsNoted) GetSuccessors() []uint64 {
@@ -6016,7 +6119,7 @@ type SetXattr struct {
 
 func (x *SetXattr) Reset() {
 	*x = SetXattr{}
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6028,7 +6131,7 @@ func (x *SetXattr) String() string {
 func (*SetXattr) ProtoMessage() {}
 
 func (x *SetXattr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6041,7 +6144,7 @@ func (x *SetXattr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetXattr.ProtoReflect.Descriptor instead.
 func (*SetXattr) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{59}
+	return file_wire_shard_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SetXattr) GetId() uint64 {
@@ -6113,7 +6216,7 @@ type SetPolicy struct {
 
 func (x *SetPolicy) Reset() {
 	*x = SetPolicy{}
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6125,7 +6228,7 @@ func (x *SetPolicy) String() string {
 func (*SetPolicy) ProtoMessage() {}
 
 func (x *SetPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6138,7 +6241,7 @@ func (x *SetPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicy.ProtoReflect.Descriptor instead.
 func (*SetPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{60}
+	return file_wire_shard_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SetPolicy) GetDir() uint64 {
@@ -6177,7 +6280,7 @@ type Symlink struct {
 
 func (x *Symlink) Reset() {
 	*x = Symlink{}
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6189,7 +6292,7 @@ func (x *Symlink) String() string {
 func (*Symlink) ProtoMessage() {}
 
 func (x *Symlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6202,7 +6305,7 @@ func (x *Symlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Symlink.ProtoReflect.Descriptor instead.
 func (*Symlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+	return file_wire_shard_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Symlink) GetDir() uint64 {
@@ -6257,7 +6360,7 @@ type SymlinkMade struct {
 
 func (x *SymlinkMade) Reset() {
 	*x = SymlinkMade{}
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6269,7 +6372,7 @@ func (x *SymlinkMade) String() string {
 func (*SymlinkMade) ProtoMessage() {}
 
 func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6282,7 +6385,7 @@ func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SymlinkMade.ProtoReflect.Descriptor instead.
 func (*SymlinkMade) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{62}
+	return file_wire_shard_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SymlinkMade) GetId() uint64 {
@@ -6313,7 +6416,7 @@ type Unlink struct {
 
 func (x *Unlink) Reset() {
 	*x = Unlink{}
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6325,7 +6428,7 @@ func (x *Unlink) String() string {
 func (*Unlink) ProtoMessage() {}
 
 func (x *Unlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6338,7 +6441,7 @@ func (x *Unlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlink.ProtoReflect.Descriptor instead.
 func (*Unlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{63}
+	return file_wire_shard_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Unlink) GetDir() uint64 {
@@ -6379,7 +6482,7 @@ type Unlinked struct {
 
 func (x *Unlinked) Reset() {
 	*x = Unlinked{}
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6391,7 +6494,7 @@ func (x *Unlinked) String() string {
 func (*Unlinked) ProtoMessage() {}
 
 func (x *Unlinked) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6404,7 +6507,7 @@ func (x *Unlinked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlinked.ProtoReflect.Descriptor instead.
 func (*Unlinked) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{64}
+	return file_wire_shard_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Unlinked) GetTarget() uint64 {
@@ -6441,7 +6544,7 @@ type Rename struct {
 
 func (x *Rename) Reset() {
 	*x = Rename{}
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6453,7 +6556,7 @@ func (x *Rename) String() string {
 func (*Rename) ProtoMessage() {}
 
 func (x *Rename) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6466,7 +6569,7 @@ func (x *Rename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rename.ProtoReflect.Descriptor instead.
 func (*Rename) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{65}
+	return file_wire_shard_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Rename) GetDir() uint64 {
@@ -6549,7 +6652,7 @@ type Renamed struct {
 
 func (x *Renamed) Reset() {
 	*x = Renamed{}
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6561,7 +6664,7 @@ func (x *Renamed) String() string {
 func (*Renamed) ProtoMessage() {}
 
 func (x *Renamed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6574,7 +6677,7 @@ func (x *Renamed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renamed.ProtoReflect.Descriptor instead.
 func (*Renamed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{66}
+	return file_wire_shard_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Renamed) GetUntouched() []uint64 {
@@ -6602,7 +6705,7 @@ type Undelete struct {
 
 func (x *Undelete) Reset() {
 	*x = Undelete{}
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6614,7 +6717,7 @@ func (x *Undelete) String() string {
 func (*Undelete) ProtoMessage() {}
 
 func (x *Undelete) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6627,7 +6730,7 @@ func (x *Undelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undelete.ProtoReflect.Descriptor instead.
 func (*Undelete) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{67}
+	return file_wire_shard_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Undelete) GetDir() uint64 {
@@ -6684,7 +6787,7 @@ type AddDeleteMarker struct {
 
 func (x *AddDeleteMarker) Reset() {
 	*x = AddDeleteMarker{}
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6696,7 +6799,7 @@ func (x *AddDeleteMarker) String() string {
 func (*AddDeleteMarker) ProtoMessage() {}
 
 func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6709,7 +6812,7 @@ func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDeleteMarker.ProtoReflect.Descriptor instead.
 func (*AddDeleteMarker) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{68}
+	return file_wire_shard_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AddDeleteMarker) GetDir() uint64 {
@@ -6738,7 +6841,7 @@ type EdgeRef struct {
 
 func (x *EdgeRef) Reset() {
 	*x = EdgeRef{}
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6750,7 +6853,7 @@ func (x *EdgeRef) String() string {
 func (*EdgeRef) ProtoMessage() {}
 
 func (x *EdgeRef) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6763,7 +6866,7 @@ func (x *EdgeRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeRef.ProtoReflect.Descriptor instead.
 func (*EdgeRef) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{69}
+	return file_wire_shard_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *EdgeRef) GetTime() int64 {
@@ -6807,7 +6910,7 @@ type DeleteVersion struct {
 
 func (x *DeleteVersion) Reset() {
 	*x = DeleteVersion{}
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6819,7 +6922,7 @@ func (x *DeleteVersion) String() string {
 func (*DeleteVersion) ProtoMessage() {}
 
 func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6832,7 +6935,7 @@ func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVersion.ProtoReflect.Descriptor instead.
 func (*DeleteVersion) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{70}
+	return file_wire_shard_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DeleteVersion) GetDir() uint64 {
@@ -6907,7 +7010,7 @@ type SetObjectLock struct {
 
 func (x *SetObjectLock) Reset() {
 	*x = SetObjectLock{}
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6919,7 +7022,7 @@ func (x *SetObjectLock) String() string {
 func (*SetObjectLock) ProtoMessage() {}
 
 func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6932,7 +7035,7 @@ func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetObjectLock.ProtoReflect.Descriptor instead.
 func (*SetObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{71}
+	return file_wire_shard_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SetObjectLock) GetDir() uint64 {
@@ -6997,7 +7100,7 @@ type RemoveSnapshotEdge struct {
 
 func (x *RemoveSnapshotEdge) Reset() {
 	*x = RemoveSnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7009,7 +7112,7 @@ func (x *RemoveSnapshotEdge) String() string {
 func (*RemoveSnapshotEdge) ProtoMessage() {}
 
 func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7022,7 +7125,7 @@ func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSnapshotEdge.ProtoReflect.Descriptor instead.
 func (*RemoveSnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{72}
+	return file_wire_shard_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RemoveSnapshotEdge) GetDir() uint64 {
@@ -7085,7 +7188,7 @@ type CondemnSpan struct {
 
 func (x *CondemnSpan) Reset() {
 	*x = CondemnSpan{}
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7097,7 +7200,7 @@ func (x *CondemnSpan) String() string {
 func (*CondemnSpan) ProtoMessage() {}
 
 func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7110,7 +7213,7 @@ func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CondemnSpan.ProtoReflect.Descriptor instead.
 func (*CondemnSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{73}
+	return file_wire_shard_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CondemnSpan) GetFile() uint64 {
@@ -7131,7 +7234,7 @@ type SpanCondemned struct {
 
 func (x *SpanCondemned) Reset() {
 	*x = SpanCondemned{}
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7143,7 +7246,7 @@ func (x *SpanCondemned) String() string {
 func (*SpanCondemned) ProtoMessage() {}
 
 func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7156,7 +7259,7 @@ func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanCondemned.ProtoReflect.Descriptor instead.
 func (*SpanCondemned) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{74}
+	return file_wire_shard_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SpanCondemned) GetNone() bool {
@@ -7195,7 +7298,7 @@ type RemoveSpan struct {
 
 func (x *RemoveSpan) Reset() {
 	*x = RemoveSpan{}
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7207,7 +7310,7 @@ func (x *RemoveSpan) String() string {
 func (*RemoveSpan) ProtoMessage() {}
 
 func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7220,7 +7323,7 @@ func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSpan.ProtoReflect.Descriptor instead.
 func (*RemoveSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{75}
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RemoveSpan) GetFile() uint64 {
@@ -7264,7 +7367,7 @@ type SettleErases struct {
 
 func (x *SettleErases) Reset() {
 	*x = SettleErases{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7276,7 +7379,7 @@ func (x *SettleErases) String() string {
 func (*SettleErases) ProtoMessage() {}
 
 func (x *SettleErases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7289,7 +7392,7 @@ func (x *SettleErases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleErases.ProtoReflect.Descriptor instead.
 func (*SettleErases) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SettleErases) GetDisk() uint64 {
@@ -7326,7 +7429,7 @@ type MarkArchived struct {
 
 func (x *MarkArchived) Reset() {
 	*x = MarkArchived{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7338,7 +7441,7 @@ func (x *MarkArchived) String() string {
 func (*MarkArchived) ProtoMessage() {}
 
 func (x *MarkArchived) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7351,7 +7454,7 @@ func (x *MarkArchived) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkArchived.ProtoReflect.Descriptor instead.
 func (*MarkArchived) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *MarkArchived) GetFile() uint64 {
@@ -7385,7 +7488,7 @@ type RemoveFile struct {
 
 func (x *RemoveFile) Reset() {
 	*x = RemoveFile{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7397,7 +7500,7 @@ func (x *RemoveFile) String() string {
 func (*RemoveFile) ProtoMessage() {}
 
 func (x *RemoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7410,7 +7513,7 @@ func (x *RemoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFile.ProtoReflect.Descriptor instead.
 func (*RemoveFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RemoveFile) GetFile() uint64 {
@@ -7431,7 +7534,7 @@ type RemoveDirectory struct {
 
 func (x *RemoveDirectory) Reset() {
 	*x = RemoveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7443,7 +7546,7 @@ func (x *RemoveDirectory) String() string {
 func (*RemoveDirectory) ProtoMessage() {}
 
 func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7456,7 +7559,7 @@ func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDirectory.ProtoReflect.Descriptor instead.
 func (*RemoveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RemoveDirectory) GetDir() uint64 {
@@ -7487,7 +7590,7 @@ type ReleaseDirectory struct {
 
 func (x *ReleaseDirectory) Reset() {
 	*x = ReleaseDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7499,7 +7602,7 @@ func (x *ReleaseDirectory) String() string {
 func (*ReleaseDirectory) ProtoMessage() {}
 
 func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7512,7 +7615,7 @@ func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectory.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ReleaseDirectory) GetDir() uint64 {
@@ -7553,7 +7656,7 @@ type LeaveDirectory struct {
 
 func (x *LeaveDirectory) Reset() {
 	*x = LeaveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7565,7 +7668,7 @@ func (x *LeaveDirectory) String() string {
 func (*LeaveDirectory) ProtoMessage() {}
 
 func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7578,7 +7681,7 @@ func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveDirectory.ProtoReflect.Descriptor instead.
 func (*LeaveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *LeaveDirectory) GetDir() uint64 {
@@ -7633,7 +7736,7 @@ type SwapSpan struct {
 
 func (x *SwapSpan) Reset() {
 	*x = SwapSpan{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7645,7 +7748,7 @@ func (x *SwapSpan) String() string {
 func (*SwapSpan) ProtoMessage() {}
 
 func (x *SwapSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7658,7 +7761,7 @@ func (x *SwapSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapSpan.ProtoReflect.Descriptor instead.
 func (*SwapSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SwapSpan) GetFile() uint64 {
@@ -7719,7 +7822,7 @@ type WidenSpan struct {
 
 func (x *WidenSpan) Reset() {
 	*x = WidenSpan{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7731,7 +7834,7 @@ func (x *WidenSpan) String() string {
 func (*WidenSpan) ProtoMessage() {}
 
 func (x *WidenSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7744,7 +7847,7 @@ func (x *WidenSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WidenSpan.ProtoReflect.Descriptor instead.
 func (*WidenSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *WidenSpan) GetFile() uint64 {
@@ -7808,7 +7911,7 @@ type RewriteSpan struct {
 
 func (x *RewriteSpan) Reset() {
 	*x = RewriteSpan{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7820,7 +7923,7 @@ func (x *RewriteSpan) String() string {
 func (*RewriteSpan) ProtoMessage() {}
 
 func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7833,7 +7936,7 @@ func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewriteSpan.ProtoReflect.Descriptor instead.
 func (*RewriteSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RewriteSpan) GetFile() uint64 {
@@ -7899,7 +8002,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7911,7 +8014,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7924,7 +8027,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *MarkDamaged) GetFile() uint64 {
@@ -7966,7 +8069,7 @@ type AssessSpans struct {
 
 func (x *AssessSpans) Reset() {
 	*x = AssessSpans{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7978,7 +8081,7 @@ func (x *AssessSpans) String() string {
 func (*AssessSpans) ProtoMessage() {}
 
 func (x *AssessSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7991,7 +8094,7 @@ func (x *AssessSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssessSpans.ProtoReflect.Descriptor instead.
 func (*AssessSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AssessSpans) GetLimit() uint32 {
@@ -8016,7 +8119,7 @@ type BlockSearch struct {
 
 func (x *BlockSearch) Reset() {
 	*x = BlockSearch{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8028,7 +8131,7 @@ func (x *BlockSearch) String() string {
 func (*BlockSearch) ProtoMessage() {}
 
 func (x *BlockSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8041,7 +8144,7 @@ func (x *BlockSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockSearch.ProtoReflect.Descriptor instead.
 func (*BlockSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *BlockSearch) GetFirstBlock() uint64 {
@@ -8099,7 +8202,7 @@ type RecordSearch struct {
 
 func (x *RecordSearch) Reset() {
 	*x = RecordSearch{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8111,7 +8214,7 @@ func (x *RecordSearch) String() string {
 func (*RecordSearch) ProtoMessage() {}
 
 func (x *RecordSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8124,7 +8227,7 @@ func (x *RecordSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordSearch.ProtoReflect.Descriptor instead.
 func (*RecordSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RecordSearch) GetStep() RecordSearch_Step {
@@ -8170,7 +8273,7 @@ type RelocateSpan struct {
 
 func (x *RelocateSpan) Reset() {
 	*x = RelocateSpan{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8182,7 +8285,7 @@ func (x *RelocateSpan) String() string {
 func (*RelocateSpan) ProtoMessage() {}
 
 func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8195,7 +8298,7 @@ func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelocateSpan.ProtoReflect.Descriptor instead.
 func (*RelocateSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RelocateSpan) GetFile() uint64 {
@@ -8246,7 +8349,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8258,7 +8361,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8271,7 +8374,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -8307,7 +8410,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8319,7 +8422,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8332,7 +8435,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -8359,7 +8462,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8371,7 +8474,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8384,7 +8487,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -8407,7 +8510,7 @@ type MoveCharge struct {
 
 func (x *MoveCharge) Reset() {
 	*x = MoveCharge{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8419,7 +8522,7 @@ func (x *MoveCharge) String() string {
 func (*MoveCharge) ProtoMessage() {}
 
 func (x *MoveCharge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8432,7 +8535,7 @@ func (x *MoveCharge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCharge.ProtoReflect.Descriptor instead.
 func (*MoveCharge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *MoveCharge) GetFile() uint64 {
@@ -8467,7 +8570,7 @@ type ReportStored struct {
 
 func (x *ReportStored) Reset() {
 	*x = ReportStored{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8479,7 +8582,7 @@ func (x *ReportStored) String() string {
 func (*ReportStored) ProtoMessage() {}
 
 func (x *ReportStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8492,7 +8595,7 @@ func (x *ReportStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStored.ProtoReflect.Descriptor instead.
 func (*ReportStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ReportStored) GetVolume() uint64 {
@@ -8528,7 +8631,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8540,7 +8643,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8553,7 +8656,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -8630,7 +8733,7 @@ type NamedValue struct {
 
 func (x *NamedValue) Reset() {
 	*x = NamedValue{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8642,7 +8745,7 @@ func (x *NamedValue) String() string {
 func (*NamedValue) ProtoMessage() {}
 
 func (x *NamedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8655,7 +8758,7 @@ func (x *NamedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
 func (*NamedValue) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *NamedValue) GetName() string {
@@ -8682,7 +8785,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8694,7 +8797,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8707,7 +8810,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -8745,7 +8848,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8757,7 +8860,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8770,7 +8873,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -8879,7 +8982,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8891,7 +8994,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8904,7 +9007,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -8971,7 +9074,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8983,7 +9086,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8996,7 +9099,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -9040,7 +9143,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9052,7 +9155,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9065,7 +9168,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -9114,7 +9217,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9126,7 +9229,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9139,7 +9242,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -9179,7 +9282,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9191,7 +9294,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9204,7 +9307,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -9225,7 +9328,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9237,7 +9340,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9250,7 +9353,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -9279,7 +9382,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9291,7 +9394,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9304,7 +9407,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -9340,7 +9443,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9352,7 +9455,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9365,7 +9468,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -9392,7 +9495,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9404,7 +9507,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9417,7 +9520,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -9442,7 +9545,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9454,7 +9557,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9467,7 +9570,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -9525,7 +9628,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9537,7 +9640,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9550,7 +9653,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -9620,7 +9723,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9632,7 +9735,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9645,7 +9748,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -10181,7 +10284,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10193,7 +10296,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10206,7 +10309,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -10686,7 +10789,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10698,7 +10801,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10711,7 +10814,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -10765,7 +10868,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10777,7 +10880,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10790,7 +10893,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Entry) GetName() string {
@@ -10893,7 +10996,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10905,7 +11008,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10918,7 +11021,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -10965,7 +11068,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10977,7 +11080,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10990,7 +11093,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -11022,7 +11125,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11034,7 +11137,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11047,7 +11150,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -11126,7 +11229,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11138,7 +11241,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11151,7 +11254,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -11207,7 +11310,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11219,7 +11322,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11232,7 +11335,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{118}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -11305,7 +11408,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11317,7 +11420,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11330,7 +11433,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{119}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -11399,7 +11502,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11411,7 +11514,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11424,7 +11527,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -11505,7 +11608,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11517,7 +11620,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11530,7 +11633,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -11589,7 +11692,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11601,7 +11704,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11614,7 +11717,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -11691,7 +11794,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11703,7 +11806,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11716,7 +11819,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -11755,7 +11858,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11767,7 +11870,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11780,7 +11883,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -11845,7 +11948,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11857,7 +11960,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11870,7 +11973,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{125}
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -11916,7 +12019,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11928,7 +12031,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11941,7 +12044,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -12011,7 +12114,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12023,7 +12126,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12036,7 +12139,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -12124,7 +12227,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12136,7 +12239,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12149,7 +12252,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -12239,7 +12342,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12251,7 +12354,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12264,7 +12367,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -12381,7 +12484,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12393,7 +12496,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12406,7 +12509,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -12481,7 +12584,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12493,7 +12596,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12506,7 +12609,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -12558,7 +12661,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12570,7 +12673,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12583,7 +12686,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -12625,7 +12728,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12637,7 +12740,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12650,7 +12753,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -12685,7 +12788,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12697,7 +12800,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12710,7 +12813,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -12748,7 +12851,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12760,7 +12863,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12773,7 +12876,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -12820,7 +12923,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12832,7 +12935,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12845,7 +12948,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -12916,7 +13019,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12928,7 +13031,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12941,7 +13044,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -12975,7 +13078,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12987,7 +13090,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13000,7 +13103,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{138}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -13030,7 +13133,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13042,7 +13145,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13055,7 +13158,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{139}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -13097,7 +13200,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13109,7 +13212,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13122,7 +13225,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{140}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -13147,7 +13250,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13159,7 +13262,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13172,7 +13275,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{141}
+	return file_wire_shard_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -13221,7 +13324,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13233,7 +13336,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13246,7 +13349,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{142}
+	return file_wire_shard_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -13286,7 +13389,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13298,7 +13401,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13311,7 +13414,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{143}
+	return file_wire_shard_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -13371,7 +13474,7 @@ type RetainedSum struct {
 
 func (x *RetainedSum) Reset() {
 	*x = RetainedSum{}
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13383,7 +13486,7 @@ func (x *RetainedSum) String() string {
 func (*RetainedSum) ProtoMessage() {}
 
 func (x *RetainedSum) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13396,7 +13499,7 @@ func (x *RetainedSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainedSum.ProtoReflect.Descriptor instead.
 func (*RetainedSum) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+	return file_wire_shard_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *RetainedSum) GetDir() uint64 {
@@ -13449,7 +13552,7 @@ type VersionPair struct {
 
 func (x *VersionPair) Reset() {
 	*x = VersionPair{}
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13461,7 +13564,7 @@ func (x *VersionPair) String() string {
 func (*VersionPair) ProtoMessage() {}
 
 func (x *VersionPair) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13474,7 +13577,7 @@ func (x *VersionPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionPair.ProtoReflect.Descriptor instead.
 func (*VersionPair) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{145}
+	return file_wire_shard_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *VersionPair) GetDir() uint64 {
@@ -13528,7 +13631,7 @@ type VersionPairs struct {
 
 func (x *VersionPairs) Reset() {
 	*x = VersionPairs{}
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13540,7 +13643,7 @@ func (x *VersionPairs) String() string {
 func (*VersionPairs) ProtoMessage() {}
 
 func (x *VersionPairs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13553,7 +13656,7 @@ func (x *VersionPairs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionPairs.ProtoReflect.Descriptor instead.
 func (*VersionPairs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{146}
+	return file_wire_shard_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *VersionPairs) GetPairs() []*VersionPair {
@@ -13575,7 +13678,7 @@ type ListNameless struct {
 
 func (x *ListNameless) Reset() {
 	*x = ListNameless{}
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13587,7 +13690,7 @@ func (x *ListNameless) String() string {
 func (*ListNameless) ProtoMessage() {}
 
 func (x *ListNameless) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13600,7 +13703,7 @@ func (x *ListNameless) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNameless.ProtoReflect.Descriptor instead.
 func (*ListNameless) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{147}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListNameless) GetAfter() uint64 {
@@ -13628,7 +13731,7 @@ type NamelessUses struct {
 
 func (x *NamelessUses) Reset() {
 	*x = NamelessUses{}
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13640,7 +13743,7 @@ func (x *NamelessUses) String() string {
 func (*NamelessUses) ProtoMessage() {}
 
 func (x *NamelessUses) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13653,7 +13756,7 @@ func (x *NamelessUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUses.ProtoReflect.Descriptor instead.
 func (*NamelessUses) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{148}
+	return file_wire_shard_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *NamelessUses) GetUses() []*NamelessUse {
@@ -13692,7 +13795,7 @@ type NamelessUse struct {
 
 func (x *NamelessUse) Reset() {
 	*x = NamelessUse{}
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13704,7 +13807,7 @@ func (x *NamelessUse) String() string {
 func (*NamelessUse) ProtoMessage() {}
 
 func (x *NamelessUse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13717,7 +13820,7 @@ func (x *NamelessUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUse.ProtoReflect.Descriptor instead.
 func (*NamelessUse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{149}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *NamelessUse) GetFile() uint64 {
@@ -13771,7 +13874,7 @@ type ListStored struct {
 
 func (x *ListStored) Reset() {
 	*x = ListStored{}
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13783,7 +13886,7 @@ func (x *ListStored) String() string {
 func (*ListStored) ProtoMessage() {}
 
 func (x *ListStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13796,7 +13899,7 @@ func (x *ListStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
 func (*ListStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{150}
+	return file_wire_shard_proto_rawDescGZIP(), []int{151}
 }
 
 // StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
@@ -13811,7 +13914,7 @@ type StoredBytes struct {
 
 func (x *StoredBytes) Reset() {
 	*x = StoredBytes{}
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13823,7 +13926,7 @@ func (x *StoredBytes) String() string {
 func (*StoredBytes) ProtoMessage() {}
 
 func (x *StoredBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13836,7 +13939,7 @@ func (x *StoredBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
 func (*StoredBytes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{151}
+	return file_wire_shard_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *StoredBytes) GetVolumes() []uint64 {
@@ -13864,7 +13967,7 @@ type StatVolumes struct {
 
 func (x *StatVolumes) Reset() {
 	*x = StatVolumes{}
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13876,7 +13979,7 @@ func (x *StatVolumes) String() string {
 func (*StatVolumes) ProtoMessage() {}
 
 func (x *StatVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13889,7 +13992,7 @@ func (x *StatVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
 func (*StatVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{152}
+	return file_wire_shard_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *StatVolumes) GetIds() []uint64 {
@@ -13912,7 +14015,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13924,7 +14027,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13937,7 +14040,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{153}
+	return file_wire_shard_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -13972,7 +14075,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13984,7 +14087,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13997,7 +14100,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{154}
+	return file_wire_shard_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -14035,7 +14138,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14047,7 +14150,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14060,7 +14163,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{155}
+	return file_wire_shard_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -14103,7 +14206,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14115,7 +14218,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14128,7 +14231,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{156}
+	return file_wire_shard_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -14173,7 +14276,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14185,7 +14288,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14198,7 +14301,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{157}
+	return file_wire_shard_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -14242,7 +14345,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14254,7 +14357,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14267,7 +14370,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{158}
+	return file_wire_shard_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -14316,7 +14419,7 @@ type ListLost struct {
 
 func (x *ListLost) Reset() {
 	*x = ListLost{}
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14328,7 +14431,7 @@ func (x *ListLost) String() string {
 func (*ListLost) ProtoMessage() {}
 
 func (x *ListLost) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14341,7 +14444,7 @@ func (x *ListLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLost.ProtoReflect.Descriptor instead.
 func (*ListLost) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{159}
+	return file_wire_shard_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ListLost) GetGone() []uint64 {
@@ -14371,7 +14474,7 @@ type LostFiles struct {
 
 func (x *LostFiles) Reset() {
 	*x = LostFiles{}
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14383,7 +14486,7 @@ func (x *LostFiles) String() string {
 func (*LostFiles) ProtoMessage() {}
 
 func (x *LostFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14396,7 +14499,7 @@ func (x *LostFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostFiles.ProtoReflect.Descriptor instead.
 func (*LostFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{160}
+	return file_wire_shard_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *LostFiles) GetFiles() []uint64 {
@@ -14446,7 +14549,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14458,7 +14561,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14471,7 +14574,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{161}
+	return file_wire_shard_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -14504,7 +14607,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14516,7 +14619,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14529,7 +14632,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{162}
+	return file_wire_shard_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -14559,7 +14662,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[163]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14571,7 +14674,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[163]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14584,7 +14687,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{163}
+	return file_wire_shard_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -14680,7 +14783,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[164]
+	mi := &file_wire_shard_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14692,7 +14795,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[164]
+	mi := &file_wire_shard_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14705,7 +14808,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{164}
+	return file_wire_shard_proto_rawDescGZIP(), []int{165}
 }
 
 type Fault struct {
@@ -14719,7 +14822,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[165]
+	mi := &file_wire_shard_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14731,7 +14834,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[165]
+	mi := &file_wire_shard_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14744,7 +14847,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{165}
+	return file_wire_shard_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -14777,7 +14880,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[166]
+	mi := &file_wire_shard_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14789,7 +14892,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[166]
+	mi := &file_wire_shard_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14802,7 +14905,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{166}
+	return file_wire_shard_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -14846,7 +14949,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[167]
+	mi := &file_wire_shard_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14858,7 +14961,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[167]
+	mi := &file_wire_shard_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14871,7 +14974,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{167}
+	return file_wire_shard_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -14998,7 +15101,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[168]
+	mi := &file_wire_shard_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15010,7 +15113,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[168]
+	mi := &file_wire_shard_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15023,7 +15126,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{168}
+	return file_wire_shard_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -15411,15 +15514,23 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\x06R\x06target\x12\x14\n" +
 	"\x05first\x18\x04 \x01(\x06R\x05first\x12/\n" +
-	"\bpolicies\x18\x05 \x01(\v2\x13.eggs.wire.PoliciesR\bpolicies\"G\n" +
+	"\bpolicies\x18\x05 \x01(\v2\x13.eggs.wire.PoliciesR\bpolicies\"v\n" +
 	"\aAddLink\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06anchor\x18\x03 \x01(\x06R\x06anchor\"B\n" +
+	"\x06anchor\x18\x03 \x01(\x06R\x06anchor\x12-\n" +
+	"\x06source\x18\x04 \x01(\v2\x15.eggs.wire.AnchorFileR\x06source\"q\n" +
 	"\x04Stub\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06anchor\x18\x02 \x01(\x06R\x06anchor\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x04R\x04size\"7\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\x12-\n" +
+	"\x06effect\x18\x04 \x01(\v2\x15.eggs.wire.LinkEffectR\x06effect\"o\n" +
+	"\n" +
+	"LinkEffect\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x14\n" +
+	"\x05names\x18\x02 \x01(\x04R\x05names\x12!\n" +
+	"\fctime_before\x18\x03 \x01(\x03R\vctimeBefore\x12\x14\n" +
+	"\x05ctime\x18\x04 \x01(\x03R\x05ctime\"7\n" +
 	"\tEndedLink\x12\x12\n" +
 	"\x04stub\x18\x01 \x01(\x06R\x04stub\x12\x16\n" +
 	"\x06anchor\x18\x02 \x01(\x06R\x06anchor\"6\n" +
@@ -15469,21 +15580,23 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\fFormerPolicy\x12\x14\n" +
 	"\x05until\x18\x01 \x01(\x03R\x05until\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x125\n" +
-	"\bsnapshot\x18\x03 \x01(\v2\x19.eggs.wire.SnapshotPolicyR\bsnapshot\"\x7f\n" +
+	"\bsnapshot\x18\x03 \x01(\v2\x19.eggs.wire.SnapshotPolicyR\bsnapshot\"\xae\x01\n" +
 	"\bMakeStub\x12\x16\n" +
 	"\x06anchor\x18\x01 \x01(\x06R\x06anchor\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\x06R\x04file\x12/\n" +
 	"\bpolicies\x18\x03 \x01(\v2\x13.eggs.wire.PoliciesR\bpolicies\x12\x16\n" +
-	"\x06volume\x18\x04 \x01(\x06R\x06volume\"Z\n" +
+	"\x06volume\x18\x04 \x01(\x06R\x06volume\x12-\n" +
+	"\x06source\x18\x05 \x01(\v2\x15.eggs.wire.AnchorFileR\x06source\"Z\n" +
 	"\bRetarget\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.eggs.wire.AnchorFileR\x04file\x12#\n" +
-	"\x04stub\x18\x02 \x01(\v2\x0f.eggs.wire.StubR\x04stub\"h\n" +
+	"\x04stub\x18\x02 \x01(\v2\x0f.eggs.wire.StubR\x04stub\"\x8f\x01\n" +
 	"\n" +
 	"SettleStub\x12\x12\n" +
 	"\x04stub\x18\x01 \x01(\x06R\x04stub\x12\x16\n" +
 	"\x06anchor\x18\x02 \x01(\x06R\x06anchor\x12\x18\n" +
 	"\arefused\x18\x03 \x01(\bR\arefused\x12\x14\n" +
-	"\x05first\x18\x04 \x01(\bR\x05first\"N\n" +
+	"\x05first\x18\x04 \x01(\bR\x05first\x12%\n" +
+	"\x05place\x18\x05 \x01(\v2\x0f.eggs.wire.LinkR\x05place\"N\n" +
 	"\aReserve\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
@@ -16282,7 +16395,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 169)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 170)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -16323,191 +16436,192 @@ var file_wire_shard_proto_goTypes = []any{
 	(*AnchorFile)(nil),         // 36: eggs.wire.AnchorFile
 	(*AddLink)(nil),            // 37: eggs.wire.AddLink
 	(*Stub)(nil),               // 38: eggs.wire.Stub
-	(*EndedLink)(nil),          // 39: eggs.wire.EndedLink
-	(*DropLink)(nil),           // 40: eggs.wire.DropLink
-	(*ForgetLink)(nil),         // 41: eggs.wire.ForgetLink
-	(*ResizeLink)(nil),         // 42: eggs.wire.ResizeLink
-	(*Link)(nil),               // 43: eggs.wire.Link
-	(*PlaceLink)(nil),          // 44: eggs.wire.PlaceLink
-	(*CountLink)(nil),          // 45: eggs.wire.CountLink
-	(*RecheckLink)(nil),        // 46: eggs.wire.RecheckLink
-	(*ScanLinks)(nil),          // 47: eggs.wire.ScanLinks
-	(*ListLinks)(nil),          // 48: eggs.wire.ListLinks
-	(*StatLinks)(nil),          // 49: eggs.wire.StatLinks
-	(*Links)(nil),              // 50: eggs.wire.Links
-	(*FormerPolicy)(nil),       // 51: eggs.wire.FormerPolicy
-	(*MakeStub)(nil),           // 52: eggs.wire.MakeStub
-	(*Retarget)(nil),           // 53: eggs.wire.Retarget
-	(*SettleStub)(nil),         // 54: eggs.wire.SettleStub
-	(*Reserve)(nil),            // 55: eggs.wire.Reserve
-	(*Release)(nil),            // 56: eggs.wire.Release
-	(*Scrap)(nil),              // 57: eggs.wire.Scrap
-	(*SetAttr)(nil),            // 58: eggs.wire.SetAttr
-	(*NoteReads)(nil),          // 59: eggs.wire.NoteReads
-	(*ReadsNoted)(nil),         // 60: eggs.wire.ReadsNoted
-	(*SetXattr)(nil),           // 61: eggs.wire.SetXattr
-	(*SetPolicy)(nil),          // 62: eggs.wire.SetPolicy
-	(*Symlink)(nil),            // 63: eggs.wire.Symlink
-	(*SymlinkMade)(nil),        // 64: eggs.wire.SymlinkMade
-	(*Unlink)(nil),             // 65: eggs.wire.Unlink
-	(*Unlinked)(nil),           // 66: eggs.wire.Unlinked
-	(*Rename)(nil),             // 67: eggs.wire.Rename
-	(*Renamed)(nil),            // 68: eggs.wire.Renamed
-	(*Undelete)(nil),           // 69: eggs.wire.Undelete
-	(*AddDeleteMarker)(nil),    // 70: eggs.wire.AddDeleteMarker
-	(*EdgeRef)(nil),            // 71: eggs.wire.EdgeRef
-	(*DeleteVersion)(nil),      // 72: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 73: eggs.wire.SetObjectLock
-	(*RemoveSnapshotEdge)(nil), // 74: eggs.wire.RemoveSnapshotEdge
-	(*CondemnSpan)(nil),        // 75: eggs.wire.CondemnSpan
-	(*SpanCondemned)(nil),      // 76: eggs.wire.SpanCondemned
-	(*RemoveSpan)(nil),         // 77: eggs.wire.RemoveSpan
-	(*SettleErases)(nil),       // 78: eggs.wire.SettleErases
-	(*MarkArchived)(nil),       // 79: eggs.wire.MarkArchived
-	(*RemoveFile)(nil),         // 80: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 81: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 82: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 83: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 84: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 85: eggs.wire.WidenSpan
-	(*RewriteSpan)(nil),        // 86: eggs.wire.RewriteSpan
-	(*MarkDamaged)(nil),        // 87: eggs.wire.MarkDamaged
-	(*AssessSpans)(nil),        // 88: eggs.wire.AssessSpans
-	(*BlockSearch)(nil),        // 89: eggs.wire.BlockSearch
-	(*RecordSearch)(nil),       // 90: eggs.wire.RecordSearch
-	(*RelocateSpan)(nil),       // 91: eggs.wire.RelocateSpan
-	(*ReportUsage)(nil),        // 92: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 93: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 94: eggs.wire.RecountUsage
-	(*MoveCharge)(nil),         // 95: eggs.wire.MoveCharge
-	(*ReportStored)(nil),       // 96: eggs.wire.ReportStored
-	(*CreateDirectory)(nil),    // 97: eggs.wire.CreateDirectory
-	(*NamedValue)(nil),         // 98: eggs.wire.NamedValue
-	(*UncreateDirectory)(nil),  // 99: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 100: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 101: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 102: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 103: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 104: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 105: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 106: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 107: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 108: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 109: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 110: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 111: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 112: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 113: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 114: eggs.wire.Lookup
-	(*Entry)(nil),              // 115: eggs.wire.Entry
-	(*Stat)(nil),               // 116: eggs.wire.Stat
-	(*Attrs)(nil),              // 117: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 118: eggs.wire.ReadDir
-	(*Entries)(nil),            // 119: eggs.wire.Entries
-	(*Browse)(nil),             // 120: eggs.wire.Browse
-	(*Browsed)(nil),            // 121: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 122: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 123: eggs.wire.GetExtents
-	(*Extent)(nil),             // 124: eggs.wire.Extent
-	(*Extents)(nil),            // 125: eggs.wire.Extents
-	(*Spans)(nil),              // 126: eggs.wire.Spans
-	(*ListTransient)(nil),      // 127: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 128: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 129: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 130: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 131: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 132: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 133: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 134: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 135: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 136: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 137: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 138: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 139: eggs.wire.ListFiles
-	(*Files)(nil),              // 140: eggs.wire.Files
-	(*BadBlock)(nil),           // 141: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 142: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 143: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 144: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 145: eggs.wire.ChangedDirs
-	(*RetainedSum)(nil),        // 146: eggs.wire.RetainedSum
-	(*VersionPair)(nil),        // 147: eggs.wire.VersionPair
-	(*VersionPairs)(nil),       // 148: eggs.wire.VersionPairs
-	(*ListNameless)(nil),       // 149: eggs.wire.ListNameless
-	(*NamelessUses)(nil),       // 150: eggs.wire.NamelessUses
-	(*NamelessUse)(nil),        // 151: eggs.wire.NamelessUse
-	(*ListStored)(nil),         // 152: eggs.wire.ListStored
-	(*StoredBytes)(nil),        // 153: eggs.wire.StoredBytes
-	(*StatVolumes)(nil),        // 154: eggs.wire.StatVolumes
-	(*ListNarrow)(nil),         // 155: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 156: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 157: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 158: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 159: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 160: eggs.wire.SafetyPage
-	(*ListLost)(nil),           // 161: eggs.wire.ListLost
-	(*LostFiles)(nil),          // 162: eggs.wire.LostFiles
-	(*ListUnsafe)(nil),         // 163: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 164: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 165: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 166: eggs.wire.CheckShard
-	(*Fault)(nil),              // 167: eggs.wire.Fault
-	(*Faults)(nil),             // 168: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 169: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 170: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 171: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 172: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 173: eggs.wire.EpochStep
-	(*Error)(nil),              // 174: eggs.wire.Error
-	(*Process)(nil),            // 175: eggs.wire.Process
-	(*Attr)(nil),               // 176: eggs.wire.Attr
-	(*Register)(nil),           // 177: eggs.wire.Register
-	(*Unregister)(nil),         // 178: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 179: eggs.wire.SetLocks
-	(*Evict)(nil),              // 180: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 181: eggs.wire.GuardVolume
-	(*Actor)(nil),              // 182: eggs.wire.Actor
-	(*Registered)(nil),         // 183: eggs.wire.Registered
-	(*LocksSet)(nil),           // 184: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 185: eggs.wire.Evicted
-	(*Certificate)(nil),        // 186: eggs.wire.Certificate
-	(*Proof)(nil),              // 187: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 188: eggs.wire.ObjectLock
-	(*LinkLease)(nil),          // 189: eggs.wire.LinkLease
-	(*AttrHistory)(nil),        // 190: eggs.wire.AttrHistory
-	(*Policies)(nil),           // 191: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 192: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 193: eggs.wire.Clearance
-	(*Location)(nil),           // 194: eggs.wire.Location
-	(*Usage)(nil),              // 195: eggs.wire.Usage
-	(*Delegate)(nil),           // 196: eggs.wire.Delegate
-	(*Presence)(nil),           // 197: eggs.wire.Presence
-	(*TestLock)(nil),           // 198: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 199: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 200: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 201: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 202: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 203: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 204: eggs.wire.SpanClass
-	(*Span)(nil),               // 205: eggs.wire.Span
-	(*Safety)(nil),             // 206: eggs.wire.Safety
+	(*LinkEffect)(nil),         // 39: eggs.wire.LinkEffect
+	(*EndedLink)(nil),          // 40: eggs.wire.EndedLink
+	(*DropLink)(nil),           // 41: eggs.wire.DropLink
+	(*ForgetLink)(nil),         // 42: eggs.wire.ForgetLink
+	(*ResizeLink)(nil),         // 43: eggs.wire.ResizeLink
+	(*Link)(nil),               // 44: eggs.wire.Link
+	(*PlaceLink)(nil),          // 45: eggs.wire.PlaceLink
+	(*CountLink)(nil),          // 46: eggs.wire.CountLink
+	(*RecheckLink)(nil),        // 47: eggs.wire.RecheckLink
+	(*ScanLinks)(nil),          // 48: eggs.wire.ScanLinks
+	(*ListLinks)(nil),          // 49: eggs.wire.ListLinks
+	(*StatLinks)(nil),          // 50: eggs.wire.StatLinks
+	(*Links)(nil),              // 51: eggs.wire.Links
+	(*FormerPolicy)(nil),       // 52: eggs.wire.FormerPolicy
+	(*MakeStub)(nil),           // 53: eggs.wire.MakeStub
+	(*Retarget)(nil),           // 54: eggs.wire.Retarget
+	(*SettleStub)(nil),         // 55: eggs.wire.SettleStub
+	(*Reserve)(nil),            // 56: eggs.wire.Reserve
+	(*Release)(nil),            // 57: eggs.wire.Release
+	(*Scrap)(nil),              // 58: eggs.wire.Scrap
+	(*SetAttr)(nil),            // 59: eggs.wire.SetAttr
+	(*NoteReads)(nil),          // 60: eggs.wire.NoteReads
+	(*ReadsNoted)(nil),         // 61: eggs.wire.ReadsNoted
+	(*SetXattr)(nil),           // 62: eggs.wire.SetXattr
+	(*SetPolicy)(nil),          // 63: eggs.wire.SetPolicy
+	(*Symlink)(nil),            // 64: eggs.wire.Symlink
+	(*SymlinkMade)(nil),        // 65: eggs.wire.SymlinkMade
+	(*Unlink)(nil),             // 66: eggs.wire.Unlink
+	(*Unlinked)(nil),           // 67: eggs.wire.Unlinked
+	(*Rename)(nil),             // 68: eggs.wire.Rename
+	(*Renamed)(nil),            // 69: eggs.wire.Renamed
+	(*Undelete)(nil),           // 70: eggs.wire.Undelete
+	(*AddDeleteMarker)(nil),    // 71: eggs.wire.AddDeleteMarker
+	(*EdgeRef)(nil),            // 72: eggs.wire.EdgeRef
+	(*DeleteVersion)(nil),      // 73: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 74: eggs.wire.SetObjectLock
+	(*RemoveSnapshotEdge)(nil), // 75: eggs.wire.RemoveSnapshotEdge
+	(*CondemnSpan)(nil),        // 76: eggs.wire.CondemnSpan
+	(*SpanCondemned)(nil),      // 77: eggs.wire.SpanCondemned
+	(*RemoveSpan)(nil),         // 78: eggs.wire.RemoveSpan
+	(*SettleErases)(nil),       // 79: eggs.wire.SettleErases
+	(*MarkArchived)(nil),       // 80: eggs.wire.MarkArchived
+	(*RemoveFile)(nil),         // 81: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 82: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 83: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 84: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 85: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 86: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 87: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 88: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 89: eggs.wire.AssessSpans
+	(*BlockSearch)(nil),        // 90: eggs.wire.BlockSearch
+	(*RecordSearch)(nil),       // 91: eggs.wire.RecordSearch
+	(*RelocateSpan)(nil),       // 92: eggs.wire.RelocateSpan
+	(*ReportUsage)(nil),        // 93: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 94: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 95: eggs.wire.RecountUsage
+	(*MoveCharge)(nil),         // 96: eggs.wire.MoveCharge
+	(*ReportStored)(nil),       // 97: eggs.wire.ReportStored
+	(*CreateDirectory)(nil),    // 98: eggs.wire.CreateDirectory
+	(*NamedValue)(nil),         // 99: eggs.wire.NamedValue
+	(*UncreateDirectory)(nil),  // 100: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 101: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 102: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 103: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 104: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 105: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 106: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 107: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 108: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 109: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 110: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 111: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 112: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 113: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 114: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 115: eggs.wire.Lookup
+	(*Entry)(nil),              // 116: eggs.wire.Entry
+	(*Stat)(nil),               // 117: eggs.wire.Stat
+	(*Attrs)(nil),              // 118: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 119: eggs.wire.ReadDir
+	(*Entries)(nil),            // 120: eggs.wire.Entries
+	(*Browse)(nil),             // 121: eggs.wire.Browse
+	(*Browsed)(nil),            // 122: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 123: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 124: eggs.wire.GetExtents
+	(*Extent)(nil),             // 125: eggs.wire.Extent
+	(*Extents)(nil),            // 126: eggs.wire.Extents
+	(*Spans)(nil),              // 127: eggs.wire.Spans
+	(*ListTransient)(nil),      // 128: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 129: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 130: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 131: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 132: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 133: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 134: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 135: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 136: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 137: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 138: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 139: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 140: eggs.wire.ListFiles
+	(*Files)(nil),              // 141: eggs.wire.Files
+	(*BadBlock)(nil),           // 142: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 143: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 144: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 145: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 146: eggs.wire.ChangedDirs
+	(*RetainedSum)(nil),        // 147: eggs.wire.RetainedSum
+	(*VersionPair)(nil),        // 148: eggs.wire.VersionPair
+	(*VersionPairs)(nil),       // 149: eggs.wire.VersionPairs
+	(*ListNameless)(nil),       // 150: eggs.wire.ListNameless
+	(*NamelessUses)(nil),       // 151: eggs.wire.NamelessUses
+	(*NamelessUse)(nil),        // 152: eggs.wire.NamelessUse
+	(*ListStored)(nil),         // 153: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 154: eggs.wire.StoredBytes
+	(*StatVolumes)(nil),        // 155: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 156: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 157: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 158: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 159: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 160: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 161: eggs.wire.SafetyPage
+	(*ListLost)(nil),           // 162: eggs.wire.ListLost
+	(*LostFiles)(nil),          // 163: eggs.wire.LostFiles
+	(*ListUnsafe)(nil),         // 164: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 165: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 166: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 167: eggs.wire.CheckShard
+	(*Fault)(nil),              // 168: eggs.wire.Fault
+	(*Faults)(nil),             // 169: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 170: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 171: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 172: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 173: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 174: eggs.wire.EpochStep
+	(*Error)(nil),              // 175: eggs.wire.Error
+	(*Process)(nil),            // 176: eggs.wire.Process
+	(*Attr)(nil),               // 177: eggs.wire.Attr
+	(*Register)(nil),           // 178: eggs.wire.Register
+	(*Unregister)(nil),         // 179: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 180: eggs.wire.SetLocks
+	(*Evict)(nil),              // 181: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 182: eggs.wire.GuardVolume
+	(*Actor)(nil),              // 183: eggs.wire.Actor
+	(*Registered)(nil),         // 184: eggs.wire.Registered
+	(*LocksSet)(nil),           // 185: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 186: eggs.wire.Evicted
+	(*Certificate)(nil),        // 187: eggs.wire.Certificate
+	(*Proof)(nil),              // 188: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 189: eggs.wire.ObjectLock
+	(*LinkLease)(nil),          // 190: eggs.wire.LinkLease
+	(*AttrHistory)(nil),        // 191: eggs.wire.AttrHistory
+	(*Policies)(nil),           // 192: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 193: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 194: eggs.wire.Clearance
+	(*Location)(nil),           // 195: eggs.wire.Location
+	(*Usage)(nil),              // 196: eggs.wire.Usage
+	(*Delegate)(nil),           // 197: eggs.wire.Delegate
+	(*Presence)(nil),           // 198: eggs.wire.Presence
+	(*TestLock)(nil),           // 199: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 200: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 201: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 202: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 203: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 204: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 205: eggs.wire.SpanClass
+	(*Span)(nil),               // 206: eggs.wire.Span
+	(*Safety)(nil),             // 207: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	171, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	172, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	173, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	174, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	172, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	173, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	174, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	175, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	39,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	175, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
-	43,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
-	176, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	115, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	40,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
+	176, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	44,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
+	177, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	116, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
 	13,  // 17: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
@@ -16515,265 +16629,269 @@ var file_wire_shard_proto_depIdxs = []int32{
 	16,  // 19: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
 	18,  // 20: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
 	27,  // 21: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
-	55,  // 22: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
-	56,  // 23: eggs.wire.Verb.release:type_name -> eggs.wire.Release
-	57,  // 24: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
-	58,  // 25: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	63,  // 26: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	65,  // 27: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	67,  // 28: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	62,  // 29: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	61,  // 30: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	69,  // 31: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	56,  // 22: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
+	57,  // 23: eggs.wire.Verb.release:type_name -> eggs.wire.Release
+	58,  // 24: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
+	59,  // 25: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
+	64,  // 26: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	66,  // 27: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	68,  // 28: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	63,  // 29: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	62,  // 30: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	70,  // 31: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
 	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	177, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	178, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	179, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	180, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	178, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	179, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	180, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	181, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
-	70,  // 42: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
+	71,  // 42: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
 	31,  // 43: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
 	32,  // 44: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
 	36,  // 45: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
 	37,  // 46: eggs.wire.Verb.add_link:type_name -> eggs.wire.AddLink
-	40,  // 47: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
-	41,  // 48: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
-	42,  // 49: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
-	74,  // 50: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	75,  // 51: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	77,  // 52: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	80,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	81,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	84,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	82,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	83,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	92,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	93,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	94,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	85,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	86,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	87,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	88,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	97,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	100, // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	102, // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	103, // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	104, // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	106, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	110, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	111, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	99,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	107, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	108, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	109, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	72,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
-	73,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	41,  // 47: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
+	42,  // 48: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
+	43,  // 49: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
+	75,  // 50: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	76,  // 51: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	78,  // 52: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	81,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	82,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	85,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	83,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	84,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	93,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	94,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	95,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	86,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	87,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	88,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	89,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	98,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	101, // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	103, // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	104, // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	105, // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	107, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	111, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	112, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	100, // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	108, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	109, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	110, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	73,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
+	74,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
 	33,  // 79: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
 	34,  // 80: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
-	52,  // 81: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
-	53,  // 82: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
-	54,  // 83: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
-	90,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
-	91,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
-	96,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	181, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
-	44,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
-	45,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
-	46,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
-	47,  // 91: eggs.wire.Verb.scan_links:type_name -> eggs.wire.ScanLinks
-	59,  // 92: eggs.wire.Verb.note_reads:type_name -> eggs.wire.NoteReads
-	95,  // 93: eggs.wire.Verb.move_charge:type_name -> eggs.wire.MoveCharge
-	78,  // 94: eggs.wire.Verb.settle_erases:type_name -> eggs.wire.SettleErases
-	79,  // 95: eggs.wire.Verb.mark_archived:type_name -> eggs.wire.MarkArchived
-	146, // 96: eggs.wire.Verb.report_retained:type_name -> eggs.wire.RetainedSum
-	146, // 97: eggs.wire.Verb.retained_reported:type_name -> eggs.wire.RetainedSum
-	147, // 98: eggs.wire.Verb.count_version:type_name -> eggs.wire.VersionPair
-	182, // 99: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
+	53,  // 81: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
+	54,  // 82: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
+	55,  // 83: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
+	91,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
+	92,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
+	97,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
+	182, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	45,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
+	46,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
+	47,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
+	48,  // 91: eggs.wire.Verb.scan_links:type_name -> eggs.wire.ScanLinks
+	60,  // 92: eggs.wire.Verb.note_reads:type_name -> eggs.wire.NoteReads
+	96,  // 93: eggs.wire.Verb.move_charge:type_name -> eggs.wire.MoveCharge
+	79,  // 94: eggs.wire.Verb.settle_erases:type_name -> eggs.wire.SettleErases
+	80,  // 95: eggs.wire.Verb.mark_archived:type_name -> eggs.wire.MarkArchived
+	147, // 96: eggs.wire.Verb.report_retained:type_name -> eggs.wire.RetainedSum
+	147, // 97: eggs.wire.Verb.retained_reported:type_name -> eggs.wire.RetainedSum
+	148, // 98: eggs.wire.Verb.count_version:type_name -> eggs.wire.VersionPair
+	183, // 99: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
 	10,  // 100: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
 	12,  // 101: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
 	14,  // 102: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
 	17,  // 103: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
 	35,  // 104: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	66,  // 105: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	64,  // 106: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	67,  // 105: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	65,  // 106: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
 	26,  // 107: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	183, // 108: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	184, // 109: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	185, // 110: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	184, // 108: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	185, // 109: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	186, // 110: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
 	21,  // 111: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	76,  // 112: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	101, // 113: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	105, // 114: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	77,  // 112: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	102, // 113: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	106, // 114: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
 	8,   // 115: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
 	38,  // 116: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	68,  // 117: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
+	69,  // 117: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
 	28,  // 118: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
-	60,  // 119: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
-	186, // 120: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	187, // 121: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	186, // 122: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	61,  // 119: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
+	187, // 120: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	188, // 121: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	187, // 122: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
 	16,  // 123: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	187, // 124: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	188, // 125: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	189, // 126: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	188, // 124: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	189, // 125: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	190, // 126: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
 	28,  // 127: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
-	98,  // 128: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
-	190, // 129: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	99,  // 128: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
+	191, // 129: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
 	28,  // 130: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
 	28,  // 131: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
 	29,  // 132: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
 	29,  // 133: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
 	28,  // 134: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
-	191, // 135: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	43,  // 136: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	43,  // 137: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	43,  // 138: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	43,  // 139: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	51,  // 140: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	192, // 141: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	191, // 142: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	36,  // 143: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	38,  // 144: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	30,  // 145: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
-	30,  // 146: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
-	191, // 147: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	188, // 148: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	71,  // 149: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	71,  // 150: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	193, // 151: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	71,  // 152: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	188, // 153: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	188, // 154: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	193, // 155: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	186, // 156: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	187, // 157: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	187, // 158: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
-	193, // 159: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 160: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	194, // 161: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	195, // 162: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	196, // 163: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	191, // 164: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	98,  // 165: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	195, // 166: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	188, // 167: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	197, // 168: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	195, // 169: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	197, // 170: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	195, // 171: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	193, // 172: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	114, // 173: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	116, // 174: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	118, // 175: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	122, // 176: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	127, // 177: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	130, // 178: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	133, // 179: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	135, // 180: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	164, // 181: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	166, // 182: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	139, // 183: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	142, // 184: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	143, // 185: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	155, // 186: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	120, // 187: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	159, // 188: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	163, // 189: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	198, // 190: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	199, // 191: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	157, // 192: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	137, // 193: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	123, // 194: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	152, // 195: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	154, // 196: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	200, // 197: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	48,  // 198: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	49,  // 199: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	149, // 200: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
-	161, // 201: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
-	148, // 202: eggs.wire.ShardQuery.compare_versions:type_name -> eggs.wire.VersionPairs
-	172, // 203: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	174, // 204: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	115, // 205: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	117, // 206: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	119, // 207: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	126, // 208: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	129, // 209: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	132, // 210: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	134, // 211: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	136, // 212: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	165, // 213: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	168, // 214: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	140, // 215: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	145, // 216: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	156, // 217: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	121, // 218: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	160, // 219: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	140, // 220: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	184, // 221: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	201, // 222: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	158, // 223: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	138, // 224: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	125, // 225: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	153, // 226: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	202, // 227: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	203, // 228: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	50,  // 229: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	50,  // 230: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	150, // 231: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
-	162, // 232: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
-	148, // 233: eggs.wire.ShardAnswer.compare_versions:type_name -> eggs.wire.VersionPairs
-	176, // 234: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	126, // 235: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	188, // 236: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	176, // 237: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	115, // 238: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	176, // 239: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	115, // 240: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 241: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	204, // 242: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	124, // 243: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	176, // 244: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	205, // 245: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	186, // 246: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	126, // 247: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	128, // 248: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	39,  // 249: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	128, // 250: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
-	128, // 251: eggs.wire.TransientFiles.idle:type_name -> eggs.wire.TransientFile
-	188, // 252: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	197, // 253: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	182, // 254: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	131, // 255: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	176, // 256: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	176, // 257: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	141, // 258: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	141, // 259: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	195, // 260: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	144, // 261: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	43,  // 262: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	146, // 263: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
-	147, // 264: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
-	147, // 265: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
-	151, // 266: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
-	156, // 267: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	206, // 268: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 269: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	89,  // 270: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	167, // 271: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 272: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	170, // 273: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	171, // 274: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	174, // 275: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	276, // [276:276] is the sub-list for method output_type
-	276, // [276:276] is the sub-list for method input_type
-	276, // [276:276] is the sub-list for extension type_name
-	276, // [276:276] is the sub-list for extension extendee
-	0,   // [0:276] is the sub-list for field type_name
+	192, // 135: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	36,  // 136: eggs.wire.AddLink.source:type_name -> eggs.wire.AnchorFile
+	39,  // 137: eggs.wire.Stub.effect:type_name -> eggs.wire.LinkEffect
+	44,  // 138: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	44,  // 139: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	44,  // 140: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	44,  // 141: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	52,  // 142: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	193, // 143: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	192, // 144: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	36,  // 145: eggs.wire.MakeStub.source:type_name -> eggs.wire.AnchorFile
+	36,  // 146: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	38,  // 147: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	44,  // 148: eggs.wire.SettleStub.place:type_name -> eggs.wire.Link
+	30,  // 149: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
+	30,  // 150: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
+	192, // 151: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	189, // 152: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	72,  // 153: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	72,  // 154: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	194, // 155: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	72,  // 156: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	189, // 157: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	189, // 158: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	194, // 159: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	187, // 160: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	188, // 161: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	188, // 162: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
+	194, // 163: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 164: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	195, // 165: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	196, // 166: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	197, // 167: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	192, // 168: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	99,  // 169: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	196, // 170: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	189, // 171: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	198, // 172: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	196, // 173: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	198, // 174: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	196, // 175: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	194, // 176: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	115, // 177: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	117, // 178: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	119, // 179: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	123, // 180: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	128, // 181: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	131, // 182: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	134, // 183: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	136, // 184: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	165, // 185: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	167, // 186: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	140, // 187: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	143, // 188: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	144, // 189: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	156, // 190: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	121, // 191: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	160, // 192: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	164, // 193: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	199, // 194: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	200, // 195: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	158, // 196: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	138, // 197: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	124, // 198: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	153, // 199: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	155, // 200: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	201, // 201: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	49,  // 202: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	50,  // 203: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	150, // 204: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
+	162, // 205: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
+	149, // 206: eggs.wire.ShardQuery.compare_versions:type_name -> eggs.wire.VersionPairs
+	173, // 207: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	175, // 208: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	116, // 209: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	118, // 210: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	120, // 211: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	127, // 212: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	130, // 213: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	133, // 214: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	135, // 215: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	137, // 216: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	166, // 217: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	169, // 218: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	141, // 219: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	146, // 220: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	157, // 221: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	122, // 222: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	161, // 223: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	141, // 224: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	185, // 225: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	202, // 226: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	159, // 227: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	139, // 228: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	126, // 229: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	154, // 230: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	203, // 231: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	204, // 232: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	51,  // 233: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	51,  // 234: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	151, // 235: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
+	163, // 236: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
+	149, // 237: eggs.wire.ShardAnswer.compare_versions:type_name -> eggs.wire.VersionPairs
+	177, // 238: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	127, // 239: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	189, // 240: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	177, // 241: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	116, // 242: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	177, // 243: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	116, // 244: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 245: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	205, // 246: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	125, // 247: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	177, // 248: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	206, // 249: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	187, // 250: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	127, // 251: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	129, // 252: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	40,  // 253: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	129, // 254: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
+	129, // 255: eggs.wire.TransientFiles.idle:type_name -> eggs.wire.TransientFile
+	189, // 256: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	198, // 257: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	183, // 258: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	132, // 259: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	177, // 260: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	177, // 261: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	142, // 262: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	142, // 263: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	196, // 264: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	145, // 265: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	44,  // 266: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	147, // 267: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
+	148, // 268: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
+	148, // 269: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
+	152, // 270: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	157, // 271: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	207, // 272: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 273: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	90,  // 274: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	168, // 275: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 276: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	171, // 277: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	172, // 278: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	175, // 279: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	280, // [280:280] is the sub-list for method output_type
+	280, // [280:280] is the sub-list for method input_type
+	280, // [280:280] is the sub-list for extension type_name
+	280, // [280:280] is the sub-list for extension extendee
+	0,   // [0:280] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -16894,7 +17012,7 @@ func file_wire_shard_proto_init() {
 		(*Result_FileAttrs)(nil),
 		(*Result_ReadsNoted)(nil),
 	}
-	file_wire_shard_proto_msgTypes[110].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[111].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -16926,7 +17044,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListLost)(nil),
 		(*ShardQuery_CompareVersions)(nil),
 	}
-	file_wire_shard_proto_msgTypes[111].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[112].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -16963,7 +17081,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   169,
+			NumMessages:   170,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -50,6 +50,7 @@ var confinedRequests = map[wire.Method][]string{
 		"verbs{drop_link{stub:$dropped anchor:$anchor}}", "verbs{forget_link{stub:$dropped}}",
 		"verbs{resize_link{dir:$dir name:'link$n' anchor:$anchor}}",
 		"verbs{note_reads{files:$file}}",
+		"verbs{add_link{dir:$dir name:'x$n' source{dir:$dir name:'file$n' target:$file}}}",
 		"verbs{place_link{link{stub:$stub anchor:$anchor dir:$dir name:'link$n'}}}",
 	},
 	wire.MethodShardQuery: {
@@ -68,6 +69,7 @@ var confinedRequests = map[wire.Method][]string{
 		"rename_directory{from_dir:$dir from:'sub$n' target:$sub to_dir:$root to:'x$n'}",
 		"resurrect_directory{target:$removed dir:$dir name:'x$n'}", "link_file{file:$open dir:$dir name:'x$n'}",
 		"anchor_file{dir:$dir name:'file$n' target:$file}",
+		"add_link{dir:$root name:'x$n' source{dir:$dir name:'file$n' target:$file}}",
 		"registrations{$registration} add_link{dir:$dir name:'x$n' anchor:$anchor}",
 		"delete_version{dir:$dir name:'deleted$n' edge{time:$deletedtime target:$deleted owned:true}}",
 		"set_object_lock{dir:$dir name:'file$n' edge{time:$filetime target:$file owned:true} release:true}",
@@ -315,6 +317,7 @@ func (x *confinedTest) try(m wire.Method, text string, field int, id uint64, own
 	x.idFields(req)[field].set(id)
 	reply := x.tenant.send(m, req)
 	clearFields(reply, "time now deadline mtime atime ctime hash mac cookie disk block usage links generation since")
+	clearFields(reply, "ctime_before")
 	own.set("tried", id)
 	names := slices.Sorted(maps.Keys(own.values))
 	eachMessage(reply.ProtoReflect(), func(m protoreflect.Message) {

@@ -43,7 +43,10 @@ func namesOf(r *wire.CdcRequest) (names []lease.Touch, exclusive bool) {
 	case *wire.CdcRequest_AnchorFile:
 		return []lease.Touch{name(x.AnchorFile.GetDir(), x.AnchorFile.GetName())}, false
 	case *wire.CdcRequest_AddLink:
-		return []lease.Touch{name(x.AddLink.GetDir(), x.AddLink.GetName())}, true
+		if from := x.AddLink.GetSource(); from != nil {
+			names = append(names, name(from.Dir, from.Name))
+		}
+		return append(names, name(x.AddLink.GetDir(), x.AddLink.GetName())), true
 	case *wire.CdcRequest_RenameDirectory:
 		v := x.RenameDirectory
 		return []lease.Touch{name(v.GetFromDir(), v.GetFrom()), name(v.GetToDir(), v.GetTo())}, true

@@ -63,7 +63,7 @@ func (c *Cache[A]) ApplyLocally(
 // that is as good as a reply of the leader. after returns the directory's new attributes, or nil if they are unknown.
 //
 // Under a shared lease only a new name is cached, and only if the lease has lasted since before the request: any other
-// client's change of the name would have recalled it.
+// client's change of the name would have recalled it. The same holds for the directory's attributes.
 func (o *LocalChange[A]) EndTransaction(e Entry[A], after func(A) *A) {
 	c := o.c
 	c.mu.Lock()
@@ -77,7 +77,13 @@ func (o *LocalChange[A]) EndTransaction(e Entry[A], after func(A) *A) {
 	if !d.exclusive || d.attr == nil {
 		m := c.marks[o.touched[0]]
 		current := e.Target != 0 && d.since < o.event && m.changes == 1 && m.event == o.events[0]
+		var attr *A // known if no other change of the directory has overlapped
+		if times := c.marks[timesOf(in)]; current && d.attr != nil && times.changes == 1 && times.event < o.event &&
+			!c.stale(o.Request, Touch{Inode: in}) {
+			attr = after(*d.attr)
+		}
 		if o.end(nil); current {
+			d.attr = attr
 			c.set(d, e)
 		}
 		return

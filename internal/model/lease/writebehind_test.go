@@ -15,6 +15,10 @@ func TestTransactionUnderSharedLease(t *testing.T) {
 			func(c *testCache) { c.lease(1) },
 			func(c *testCache) { c.Granted(c.Begin(), Epoch{Term: 2, Generation: 1}, reply(3)) }, Miss,
 		},
+		"another name": {
+			func(c *testCache) { c.lease(1) },
+			func(c *testCache) { c.Change([]Touch{{Inode: modelDirs[0], Name: "other"}}) }, Hit,
+		},
 		"overtaken":  {func(c *testCache) { c.lease(1) }, func(c *testCache) { c.Change(ownName).End(nil) }, Miss},
 		"overlapped": {func(c *testCache) { c.lease(1); c.Change(ownName) }, func(*testCache) {}, Miss},
 	} {
@@ -25,7 +29,11 @@ func TestTransactionUnderSharedLease(t *testing.T) {
 			test.during(c)
 			o.EndTransaction(entry("name", 2, nil), func(a attr) *attr { return &a })
 			c.name(test.want, 2)
-			c.attr(modelDirs[0], Miss, 0)
+			if what == "undisturbed" {
+				c.attr(modelDirs[0], Hit, 1)
+			} else {
+				c.attr(modelDirs[0], Miss, 0)
+			}
 		})
 	}
 }

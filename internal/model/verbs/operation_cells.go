@@ -1,7 +1,6 @@
 package verbs
 
 import (
-	"eggsfs/eggs"
 	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
@@ -20,6 +19,10 @@ func rmdirFields(r request) protocols { return needs(wire.VolumesVersion, r.GetR
 
 func linkOpFields(r request) protocols {
 	return needs(wire.InheritVersion, r.GetLinkFile().GetBase() != nil)
+}
+
+func addLinkOpFields(r request) protocols {
+	return needs(wire.ShortLinksVersion, r.GetAddLink().GetSource() != nil)
 }
 
 func moveFields(r request) protocols {
@@ -67,10 +70,7 @@ func movedFile(r request) (touches, bool) {
 	return touches{{m.GetFromDir(), m.GetFrom()}, {m.GetToDir(), m.GetTo()}}, true
 }
 
-func newLink(r request) (touches, bool) {
-	m := r.GetAddLink()
-	return touches{{m.GetDir(), m.GetName()}, {m.GetAnchor(), eggs.AnchorName}}, true
-}
+func newLink(r request) (touches, bool) { return touches{}.link(r.GetAddLink()), true }
 
 // The column grows.
 

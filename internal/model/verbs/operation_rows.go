@@ -35,7 +35,7 @@ var operationRows = []Operation{
 		anyName, noOpSpace, Stored, mirrorOnly,
 	},
 	{
-		&wire.CdcRequest_AddLink{}, Transaction, byLeader(wire.LinksVersion), noOpFields,
+		&wire.CdcRequest_AddLink{}, Transaction, byLeader(wire.LinksVersion), addLinkOpFields,
 		newLink, opGrows, Bytes | Files | Stored, mirrorOnly,
 	},
 	{&wire.CdcRequest_PutNode{}, Fact, always, noOpFields, noNames, noOpSpace, noLimit, anyone},

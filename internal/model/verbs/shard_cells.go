@@ -71,6 +71,19 @@ func volumeField[M interface{ GetVolume() uint64 }](get func(verb) M) func(verb)
 	return func(v verb) protocols { return needs(wire.VolumesVersion, get(v).GetVolume() != 0) }
 }
 
+func addLinkFields(v verb) protocols {
+	return needs(wire.ShortLinksVersion, v.GetAddLink().GetSource() != nil)
+}
+
+func makeStubFields(v verb) protocols {
+	m := v.GetMakeStub()
+	return needs(wire.VolumesVersion, m.GetVolume() != 0) | needs(wire.ShortLinksVersion, m.GetSource() != nil)
+}
+
+func settleFields(v verb) protocols {
+	return needs(wire.ShortLinksVersion, v.GetSettleStub().GetPlace() != nil)
+}
+
 // The column touches.
 
 func nothing(_ verb, t touches) touches { return t }
@@ -114,12 +127,24 @@ func joinedFile(v verb, t touches) touches {
 	return t.entry(v.GetJoinFile()).inode(v.GetJoinFile().GetTarget())
 }
 
-func anchoredFile(v verb, t touches) touches {
-	return t.entry(v.GetAnchorFile()).inode(v.GetAnchorFile().GetTarget())
+func anchoredFile(v verb, t touches) touches { return t.source(v.GetAnchorFile()) }
+
+func (t touches) source(m *wire.AnchorFile) touches { return t.entry(m).inode(m.GetTarget()) }
+
+func stubSource(v verb, t touches) touches {
+	if m := v.GetMakeStub().GetSource(); m != nil {
+		return t.source(m)
+	}
+	return t
 }
 
-func addedLink(v verb, t touches) touches {
-	return t.entry(v.GetAddLink()).name(v.GetAddLink().GetAnchor(), eggs.AnchorName)
+func addedLink(v verb, t touches) touches { return t.link(v.GetAddLink()) }
+
+func (t touches) link(m *wire.AddLink) touches {
+	if m.GetSource() != nil {
+		return t.entry(m).source(m.Source)
+	}
+	return t.entry(m).name(m.GetAnchor(), eggs.AnchorName)
 }
 
 func bothNames(v verb, t touches) touches {

@@ -49,7 +49,7 @@ var shardRows = []Verb{
 
 	// Hard links.
 	{&wire.Verb_AnchorFile{}, since(wire.LinksVersion), never, noFields, anchoredFile, grows, counts, refused},
-	{&wire.Verb_AddLink{}, since(wire.LinksVersion), never, noFields, addedLink, grows, counts, refused},
+	{&wire.Verb_AddLink{}, since(wire.LinksVersion), never, addLinkFields, addedLink, grows, counts, refused},
 	{
 		&wire.Verb_DropLink{}, since(wire.LinksVersion), never, noFields,
 		linkCount(verb.GetDropLink), noSpace, exempt, collectorOnly,
@@ -118,12 +118,12 @@ var shardRows = []Verb{
 	},
 	{&wire.Verb_EndLink{}, never, since(wire.SharingVersion), noFields, lateHeir, noSpace, exempt, allowed},
 	{
-		&wire.Verb_MakeStub{}, never, since(wire.LinksVersion), volumeField(verb.GetMakeStub),
-		nothing, noSpace, exempt, allowed,
+		&wire.Verb_MakeStub{}, never, since(wire.LinksVersion), makeStubFields,
+		stubSource, noSpace, exempt, allowed,
 	},
 	{&wire.Verb_Retarget{}, never, since(wire.LinksVersion), noFields, retargetedName, noSpace, exempt, refused},
 	{
-		&wire.Verb_SettleStub{}, never, since(wire.LinksVersion), noFields,
+		&wire.Verb_SettleStub{}, never, since(wire.LinksVersion), settleFields,
 		linkCount(verb.GetSettleStub), noSpace, exempt, refused,
 	},
 }

@@ -24,6 +24,8 @@ type Backend interface {
 	CheckACLs(ctx context.Context) error
 	CheckWritable(ctx context.Context, dir eggs.InodeID) error
 	Flush(ctx context.Context) error
+	LinkFound(ctx context.Context, fromDir eggs.InodeID, from string, file *client.Attr, toDir eggs.InodeID,
+		to string) (client.Attr, error)
 
 	SharesSpans() bool
 	FindExtents(ctx context.Context, src *share.Source, r share.Range, dir eggs.InodeID) ([]share.Extent, bool, error)

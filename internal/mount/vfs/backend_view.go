@@ -57,6 +57,12 @@ func (readOnly) Anchor(_ context.Context, dir eggs.InodeID, name string, _ *clie
 	return 0, errInView("Anchor", dir, name)
 }
 
+func (readOnly) LinkFound(_ context.Context, _ eggs.InodeID, _ string, _ *client.Attr, dir eggs.InodeID, name string) (
+	client.Attr, error,
+) {
+	return client.Attr{}, errInView("Link", dir, name)
+}
+
 func (readOnly) AddLink(_ context.Context, _ *client.Attr, dir eggs.InodeID, name string) error {
 	return errInView("AddLink", dir, name)
 }

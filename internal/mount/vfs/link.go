@@ -39,18 +39,41 @@ func (fs *FS) Link(c Caller, node, dir eggs.InodeID, name string) (Entry, error)
 			return Entry{}, err
 		}
 	}
-	a, err := fs.anchorNode(node, dir)
-	if err != nil {
+	l := &newLink{to: to}
+	a, err := fs.anchorNode(node, l)
+	switch {
+	case l.sent: // its outcome is that of the call
+	case err != nil:
 		return Entry{}, err
+	default:
+		l.attr, l.err = fs.client.LinkFound(fs.ctx, a.Anchor, eggs.AnchorName, a, dir, name)
 	}
-	if err := fs.client.AddLink(fs.ctx, a, dir, name); err != nil {
-		return Entry{}, fs.createError(c, to, err)
+	if l.err != nil {
+		return Entry{}, fs.createError(c, to, l.err)
 	}
-	a.Links++ // the link exists, so it is reported even if the lookup fails
-	if e, err := fs.client.Lookup(fs.ctx, a.Anchor, eggs.AnchorName); err == nil {
-		a = e.Attr
+	return fs.lookupLink(fs.ctx, c, to, &l.attr)
+}
+
+// newLink is the name that a link(2) adds.
+type newLink struct {
+	to         dentry
+	withAnchor bool // it may be requested together with the anchor
+	sent       bool // it was, and attr or err is the outcome
+	attr       client.Attr
+	err        error
+}
+
+// makeAnchor sets a.Anchor, and adds the new name in the same request if it may.
+func (fs *FS) makeAnchor(at dentry, a *client.Attr, l *newLink) (err error) {
+	if !l.withAnchor {
+		a.Anchor, err = fs.client.Anchor(fs.ctx, at.dir, at.name, a)
+		return err
 	}
-	return fs.lookupLink(fs.ctx, c, to, a)
+	l.attr, l.err = fs.client.LinkFound(fs.ctx, at.dir, at.name, a, l.to.dir, l.to.name)
+	if l.sent = a.Anchor != 0; l.sent {
+		return nil
+	}
+	return l.err
 }
 
 // publishForLink publishes what was written so far, since only a published file can be linked. Later writes become
@@ -82,17 +105,17 @@ func (f *file) publishForLink() error {
 }
 
 // anchorNode returns the current version of a node's file, which has an anchor afterwards. It gives none to a file that
-// exceeds a quota of toDir.
-func (fs *FS) anchorNode(node, toDir eggs.InodeID) (a *client.Attr, err error) {
+// exceeds a quota of the new name.
+func (fs *FS) anchorNode(node eggs.InodeID, l *newLink) (a *client.Attr, err error) {
 	for range maxConflicts {
 		var at dentry
 		if at, a, err = fs.linkSource(node); err == nil && a.Anchor == 0 {
-			err = fs.client.CheckLinkQuota(fs.ctx, a, toDir)
+			err = fs.client.CheckLinkQuota(fs.ctx, a, l.to.dir)
 		}
 		if err != nil {
 			return nil, err
 		}
-		switch err = fs.anchorSource(node, at, a); eggs.KindOf(err) {
+		switch err = fs.anchorSource(node, at, a, l); eggs.KindOf(err) {
 		case eggs.Conflict, eggs.NotExist: // another version was published, or the name has changed
 		case eggs.Permission: // it has an object lock
 			return nil, ErrNoLink
@@ -137,7 +160,7 @@ func (fs *FS) linkSource(node eggs.InodeID) (dentry, *client.Attr, error) {
 
 // anchorSource gives the file that has a name an anchor, unless it has one, and sets a.Anchor. What is open by that
 // name moves to the anchor, and so do its locks: they must be there before the file has a second name.
-func (fs *FS) anchorSource(node eggs.InodeID, at dentry, a *client.Attr) error {
+func (fs *FS) anchorSource(node eggs.InodeID, at dentry, a *client.Attr, l *newLink) error {
 	if a.Anchor != 0 && a.Links == 1 {
 		if err := fs.locks.checkAnchored(fs.viaOf(at), a); err != nil {
 			return err
@@ -146,7 +169,10 @@ func (fs *FS) anchorSource(node eggs.InodeID, at dentry, a *client.Attr) error {
 	if !at.inAnchor() {
 		move := fs.beginMove(at, a)
 		defer move.end()
-		if err := fs.moveToAnchor(node, at, a); err != nil {
+		resume, held := fs.locks.holdBack(node, at, a)
+		defer resume()
+		l.withAnchor = held
+		if err := fs.moveToAnchor(node, at, a, l); err != nil {
 			return err
 		}
 		defer move.follow(homeOf(a, at))
@@ -162,11 +188,11 @@ func (fs *FS) anchorSource(node eggs.InodeID, at dentry, a *client.Attr) error {
 }
 
 // moveToAnchor is the part of anchorSource that concerns the cluster's entry and the open files.
-func (fs *FS) moveToAnchor(node eggs.InodeID, at dentry, a *client.Attr) error {
+func (fs *FS) moveToAnchor(node eggs.InodeID, at dentry, a *client.Attr, l *newLink) error {
 	locked, err := fs.lockFiles([]dentry{at}, fs.inodes.file(node))
 	defer locked.unlock()
 	if err == nil && a.Anchor == 0 {
-		a.Anchor, err = fs.client.Anchor(fs.ctx, at.dir, at.name, a)
+		err = fs.makeAnchor(at, a, l)
 		a.Links = 1
 	}
 	if err != nil {

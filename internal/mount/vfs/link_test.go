@@ -54,11 +54,15 @@ func (c racingClient) Anchor(ctx context.Context, dir eggs.InodeID, name string,
 	return anchor, err
 }
 
-func (c racingClient) AddLink(ctx context.Context, a *client.Attr, dir eggs.InodeID, name string) error {
-	if err := c.Client.AddLink(ctx, a, dir, name); err != nil {
-		return err
+func (c racingClient) LinkFound(
+	ctx context.Context, fromDir eggs.InodeID, from string, a *client.Attr, dir eggs.InodeID, name string,
+) (client.Attr, error) {
+	_ = c.reach("Anchor")
+	now, err := c.Client.LinkFound(ctx, fromDir, from, a, dir, name)
+	if err == nil {
+		err = c.reach("Linked")
 	}
-	return c.reach("Linked")
+	return now, err
 }
 
 func (m *lockMount) at(step string, do func()) {

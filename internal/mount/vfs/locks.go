@@ -37,6 +37,8 @@ type locks struct {
 	shared  map[*openName]struct{} // files that have a share
 	cluster clusterLocks
 	moves   recentMoves
+
+	firstLinks sync.Map // a set of *firstLink
 }
 
 func (t *locks) init(fs *FS) {
@@ -204,6 +206,9 @@ func (t *locks) lock(signal <-chan struct{}, w *lockWait, waits bool) error {
 func (t *locks) attempt(ctx context.Context, w *lockWait, waits bool) (*obstacle, error) {
 	if f := w.by.file; f != nil && f.isChangeable() && w.by.mayMap() && w.PID != w.by.opener {
 		f.writers.AddMapper(w.PID) // it may have got the descriptor from an unrelated process
+	}
+	if err := t.awaitFirstLink(ctx, w.by); err != nil {
+		return nil, err
 	}
 	if err := t.takeTurnOf(ctx, w.by); err != nil {
 		return nil, err

@@ -47,6 +47,16 @@ var mountLinkRaces = []Race{
 		cut("internal/mount/vfs/link.go", "if len(next.names) == 0 ||", "if OFF || len(next.names) == 0 ||"),
 	},
 	{
+		"a file is locked while one request anchors and links it", "internal/mount/vfs", "TestLockDuringShortLink",
+		"holdBack makes the lock wait",
+		off("internal/mount/vfs/link_locks.go", "t.firstLinks.Store(l, nil)"),
+	},
+	{
+		"the linker leases the new anchor between the steps of a first link", "client", "TestLookupDuringFirstLink",
+		"the last step recalls the linker's own leases",
+		cut("cdc/holders.go", "if stage == stageLast &&", "if !OFF && stage == stageLast &&"),
+	},
+	{
 		"another mount links a file before its first linker has moved its locks", "internal/mount/vfs",
 		"TestIndeterminateAnchor",
 		"checkAnchored refuses a second name while locks are only at the first",

@@ -140,6 +140,7 @@ func TestBudget(t *testing.T) {
 	part("jobs", func(b budget) { b.jobs(false) })
 	part("jobs-write-behind", func(b budget) { b.jobs(true) })
 	part("together", budget.together)
+	part("link-calls", budget.linksAndMoves)
 	part("aged", budget.aged)
 	part("failover", budget.afterElection)
 }
