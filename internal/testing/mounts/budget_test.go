@@ -142,6 +142,7 @@ func TestBudget(t *testing.T) {
 	part("jobs-write-behind", func(b budget) { b.jobs(true) })
 	part("together", budget.together)
 	part("trees", budget.trees)
+	part("link-calls", budget.linksAndMoves)
 	part("aged", budget.aged)
 	part("failover", budget.afterElection)
 }
