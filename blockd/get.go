@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/blockstore/diskqueue"
 	"eggsfs/internal/blockstore/segment"
+	"eggsfs/internal/bulk"
 	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
@@ -110,15 +111,21 @@ func (c *conn) sendPages(
 			return c.fail(s.readError(id, blockError(s.id, id, err)), 0)
 		}
 	}
-	c.progress()
-	if err := c.writeHead(*head, size > copyBytes); err != nil {
+	c.beginReply()
+	err = bulk.Gather(c.nc, func() error {
+		if err := c.writeHead(*head, size > copyBytes); err != nil {
+			return err
+		}
+		s.stats.out.Add(uint64(size))
+		if size <= copyBytes {
+			return nil
+		}
+		return send(off, int64(size))
+	})
+	if err != nil {
 		return errHangUp
 	}
-	s.stats.out.Add(uint64(size))
-	if size <= copyBytes {
-		return nil
-	}
-	return send(off, int64(size))
+	return nil
 }
 
 // writeHead writes the beginning of an answer. If more follows, the kernel holds it back to go out with that, which

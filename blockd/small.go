@@ -3,6 +3,7 @@ package blockd
 import (
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/segment"
+	"eggsfs/internal/bulk"
 	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
@@ -93,7 +94,11 @@ func (c *conn) getRecord(s *service, cert auth.BlockCert, first, end uint32, dir
 	reply := buf[int(segment.HeaderBytes+first*pageSize)-len(*head):][:len(*head)+len(b.Data)]
 	copy(reply, *head)
 	c.beginReply()
-	if _, err := c.nc.Write(reply); err != nil {
+	err = bulk.Gather(c.nc, func() error {
+		_, err := c.nc.Write(reply)
+		return err
+	})
+	if err != nil {
 		return true, errHangUp
 	}
 	s.stats.out.Add(uint64(len(b.Data)))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bulk"
 )
 
 // DialTLS connects and makes the TLS handshake within ctx. It fails with Kind Unavailable when there is no answer,
@@ -23,7 +24,7 @@ func DialTLS(ctx context.Context, network Network, addr string, cfg *tls.Config)
 		return fail(eggs.Unavailable, err)
 	}
 	defer markHandshake(ctx, raw)()
-	conn := tls.Client(&counted{Conn: raw}, cfg)
+	conn := tls.Client(&counted{Conn: &bulk.Conn{Conn: raw}}, cfg)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		go hangUpSlowly(raw)
 		err = explainTLS(err)

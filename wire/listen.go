@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bulk"
 	"eggsfs/internal/progress"
 )
 
@@ -279,7 +280,7 @@ func (l *Listener) identify(raw net.Conn) (net.Conn, string, error) {
 	}
 	if first[0] == tlsHandshakeByte {
 		defer limitHandshake(raw, l.greetTimeout())()
-		conn := tls.Server(&counted{Conn: &replayed{Conn: raw, head: first[:n]}}, l.tls)
+		conn := tls.Server(&counted{Conn: &bulk.Conn{Conn: &replayed{Conn: raw, head: first[:n]}}}, l.tls)
 		if err := conn.Handshake(); err != nil {
 			return nil, "", explainTLS(err)
 		}

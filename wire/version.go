@@ -93,8 +93,8 @@ import (
 //	27 2027-01-02  users (since 2f94adf5). Directories count their old versions, and any may have the limit stored:
 //	               see packages raftshard and usage. Inodes keep their earlier permissions: see package past.
 //	               A checkpoint names its writer, and is archived when that is silent: see packages raftshard and gc
-//	28 2027-01-02  speed in homes. Links and moved files are leased together, and write-behind defers
-//	               the attributes of any file: see package lease. A link takes fewer steps: see package cdc
+//	28 2027-01-02  speed in homes (since 18be46bd). Links and moved files are leased together, and write-behind
+//	               defers the attributes of older files: see package lease. A link takes fewer steps: see package cdc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //

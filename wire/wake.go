@@ -1,12 +1,18 @@
 package wire
 
 import (
+	"crypto/tls"
 	"net"
+
+	"eggsfs/internal/bulk"
 
 	"golang.org/x/sys/unix"
 )
 
-// Wake makes the kernel collect bytes of a plain TCP connection before it wakes the reader. Otherwise a megabyte that
+// maxRecord is the most bytes of plaintext in a TLS record.
+const maxRecord = 16 << 10
+
+// Wake makes the kernel collect bytes of a TCP connection before it wakes the reader. Otherwise a megabyte that
 // comes in sixteen packets wakes a goroutine sixteen times. On other connections it does nothing.
 type Wake struct {
 	Conn net.Conn
@@ -16,13 +22,16 @@ type Wake struct {
 // After makes the next reads wait until n bytes are there. rest is how many bytes will certainly come after those
 // that the reads ask for. If they are fewer than n, a wait for n might never end, so the reads return for any byte.
 func (w *Wake) After(n, rest int) {
+	if _, secure := w.Conn.(*tls.Conn); secure {
+		rest -= maxRecord // the reads wait for a whole record, which may have the beginning of the rest
+	}
 	if rest < n {
 		n = 1
 	}
 	if w.at == n || w.at == 0 && n == 1 {
 		return
 	}
-	t, ok := w.Conn.(*net.TCPConn)
+	t, ok := bulk.Find[*net.TCPConn](w.Conn)
 	if !ok {
 		return
 	}

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"crypto/tls"
 	"errors"
 	"net"
 	"testing"
@@ -48,6 +49,15 @@ func TestWake(t *testing.T) {
 	w.After(4*piece, 4*piece-1)
 	if !send() {
 		t.Error("the reader waits for more bytes than are certain to come")
+	}
+	secure := Wake{Conn: tls.Client(&counted{Conn: reader}, &tls.Config{})}
+	secure.After(8*piece, 8*piece+maxRecord)
+	if send() {
+		t.Error("a reader with TLS is woken early")
+	}
+	secure.After(8*piece, 8*piece+maxRecord-1)
+	if !send() {
+		t.Error("a reader with TLS waits for bytes that may be in a record which it has begun")
 	}
 }
 

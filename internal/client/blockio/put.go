@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bulk"
 	"eggsfs/internal/client/flow"
 	"eggsfs/wire"
 )
@@ -205,7 +206,10 @@ func (b *blockConn) writePayloads(head []byte, puts []*blockPut) error {
 	n := 0
 	flush := func() error {
 		b.transfer.Expect(writeStall)
-		_, err := bufs.WriteTo(b.Conn)
+		err := bulk.Gather(b.Conn, func() error {
+			_, err := bufs.WriteTo(b.Conn)
+			return err
+		})
 		bufs, n = bufs[:0], 0
 		return err
 	}

@@ -89,7 +89,7 @@ var Layers = []Layer{
 	},
 	{
 		"protocol",
-		[]string{"eggs", "wire", "internal/mtu", "internal/progress", "internal/settings/units"},
+		[]string{"eggs", "wire", "internal/bulk", "internal/mtu", "internal/progress", "internal/settings/units"},
 		nil,
 		"ids, errors, messages and their deadlines are below everything else",
 	},
