@@ -39,6 +39,7 @@ type Config struct {
 
 	// StreamMemory is the bytes that all large files share while they are written to hard disks; default 384 MiB. With
 	// less than 48 MiB each, they get smaller blocks. It can be exceeded by an eighth, and by one short span per file.
+	// What exceeds the default is also added to the memory for writes to flash, and half of it to that for read-ahead.
 	StreamMemory int64
 }
 

@@ -228,7 +228,7 @@ func New(o Options) (*Client, error) {
 	})
 	c.blocks = blockio.New(blockio.Config{
 		RPC: c.rpc, Dial: o.Dial, TLS: o.BlockTLS, Timeout: c.finiteTimeout(), Random: o.Random, Logger: o.Logger,
-		Facts: c.facts,
+		Facts: c.facts, ExtraMemory: c.extraMemory(),
 	})
 	c.ctx = c.uploads.Observe(c.rpc.Context())
 	c.reads = c.newReads()

@@ -70,3 +70,7 @@ func (c *Client) renewKey() {
 		c.rpc.RenewKey(c.keyFile)
 	}
 }
+
+func (p privateMethods) HasReaderKey() bool {
+	return p.c.o.Key != nil && p.c.o.Key.Holder().Role == auth.Reader
+}

@@ -190,3 +190,48 @@ func TestReadersTakeTurns(t *testing.T) {
 		wg.Wait()
 	})
 }
+
+// TestWindowFollowsMemory: on a long link, one reader gets a window for each round trip. With the memory of a mount with
+// --memory 2GiB that is over 128 MiB, but only for a reader that has to wait.
+func TestWindowFollowsMemory(t *testing.T) {
+	needs.Time(t)
+	bubble.Run(t, func(t *testing.T) {
+		const mib, size, far, near, trip = 1 << 20, 512 << 20, "10.0.0.1", "127.0.0.1", 40 * time.Millisecond
+		network := memnet.New(seed.Get(t))
+		w, c := newCluster(t, memcluster.Config{Network: network.Host(near), Class: eggs.ClassFlash})
+		f := &farFile{t: t, want: bytes.Repeat(content(mib), size/mib)}
+		f.id = put(t, c, eggs.Root, "f", f.want)
+		network.Set(far, near, memnet.Path{Delay: trip})
+		connect := func(memory int64) client.Reader {
+			f.c = w.ClientWith(client.Options{Network: network.Host(far), StreamMemory: memory})
+			return f.open("")
+		}
+		mostInOneTrip := func(r client.Reader, n int) (most uint64) {
+			done := make(chan struct{}, 1)
+			go func() { f.read(r, 0, n, mib); done <- struct{}{} }()
+			for got := make([]uint64, 10); len(done) == 0; time.Sleep(trip / 10) {
+				got = append(got[1:], f.c.Counters().BytesGot)
+				most = max(most, got[9]-got[0])
+			}
+			return most / mib
+		}
+		if got := mostInOneTrip(connect(0), size/4); got > 17 {
+			t.Errorf("%d MiB were in flight by default", got)
+		}
+		const large = (288 + 2048) * mib
+		r := connect(large)
+		f.read(r, 0, size, mib) // this opens the connections
+		if got := mostInOneTrip(f.open(""), size); got < 128 {
+			t.Errorf("%d MiB were in flight", got)
+		}
+		r = f.open("")
+		if got := f.fetched(func() {
+			for i := range 64 {
+				f.read(r, i*mib, mib, mib)
+				time.Sleep(trip / 2)
+			}
+		}); got > (64+17)*mib {
+			t.Errorf("a slow reader of 64 MiB has fetched %d", got/mib)
+		}
+	})
+}

@@ -9,7 +9,6 @@ import (
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/errkind"
-	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
 
@@ -58,7 +57,7 @@ var errLocalLocks = eggs.E("", eggs.Unsupported, "locks need a cluster of protoc
 
 // SharesLocks implements Locker.
 func (c *Client) SharesLocks() bool {
-	return c.hasRegistrations() && (c.o.Key == nil || c.o.Key.Holder().Role != auth.Reader)
+	return c.hasRegistrations() && !privateMethods{c: c}.HasReaderKey()
 }
 
 // SetLocks implements Locker.

@@ -26,6 +26,9 @@ const (
 	minIdleBuffers = maxWriteSpan / 2
 )
 
+// extraMemory returns by how many bytes Config.StreamMemory exceeds its default.
+func (c *Client) extraMemory() int64 { return max(c.o.StreamMemory-streams.DefaultMemory, 0) }
+
 func (c *Client) onHardDisks(class eggs.SpanClass) bool {
 	return placement.OnHardDisks(c.rpc.Map().Routes.Disks, class.Class)
 }
@@ -40,7 +43,7 @@ func (s *spanStream) chooseSpanSize(n int) {
 	switch {
 	case !s.hardDisks:
 		s.leaveBudget()
-		part := int(writeMemory/spansHeld) / all &^ (eggs.MaxStripes<<12 - 1)
+		part := int(float64(writeMemory+s.w.c.extraMemory())/spansHeld) / all &^ (eggs.MaxStripes<<12 - 1)
 		s.limit = min(max(part, s.shortestSpan()), s.spanMax)
 	case s.last != nil && s.last.size >= minWriteSpan:
 		s.reserveSpan(s.spanMax)

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
 )
@@ -197,4 +198,10 @@ func (c *Config) validate() error {
 		return bad("a size is negative")
 	}
 	return nil
+}
+
+// staysReadOnly reports whether no remount can make the mount writable.
+func (c *Config) staysReadOnly() bool {
+	live, ok := c.Client.(private.Client)
+	return c.PastView != PastView{} || ok && private.Of(live).HasReaderKey()
 }

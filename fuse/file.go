@@ -136,6 +136,9 @@ func (r viewResult) Bytes([]byte) ([]byte, gofuse.Status) {
 	return slices.Concat(r.view.Slices...), gofuse.OK
 }
 
+var errOverlappedWrite = eggs.E("fuse.write", eggs.Permission,
+	"the mount was started with a reader key, so direct writes may be out of order: mount again")
+
 // Write admits the kernel's writeback of mapped pages during the shutdown, too.
 func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (n uint32, st gofuse.Status) {
 	writeback := in.WriteFlags&gofuse.WRITE_CACHE != 0
@@ -144,6 +147,9 @@ func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (
 		h := f.handles.get(in.Fh).file
 		if h == nil {
 			return gofuse.EBADF
+		}
+		if f.kernel.overlapsDirectIO && in.Flags&unix.O_DIRECT != 0 {
+			return statusOf(f.noteRefusal(&in.InHeader, "write", "", errOverlappedWrite))
 		}
 		c := callerOf(&in.InHeader, in.WriteFlags&gofuse.WRITE_KILL_SUIDGID != 0)
 		err := h.Write(c, data, int64(in.Offset), in.Flags, writeback)

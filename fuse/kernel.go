@@ -20,15 +20,17 @@ import (
 type kernel struct {
 	release string // as uname -r prints it
 	flags   uint64 // what its INIT request has offered
+
+	overlapsDirectIO bool // see options
 }
 
 func describeKernel(flags uint64, c *Config) kernel {
 	if c.oldKernel {
-		return kernel{"5.10", flags &^ gofuse.CAP_SETXATTR_EXT}
+		return kernel{"5.10", flags &^ gofuse.CAP_SETXATTR_EXT, c.staysReadOnly()}
 	}
 	var name unix.Utsname
 	_ = unix.Uname(&name) // it fails only for a bad address
-	return kernel{unix.ByteSliceToString(name.Release[:]), flags}
+	return kernel{unix.ByteSliceToString(name.Release[:]), flags, c.staysReadOnly()}
 }
 
 func (k kernel) has(flag uint64) bool { return k.flags&flag != 0 }

@@ -127,7 +127,8 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	unitflag.Size(f, &m.ReadAhead, "read-ahead", 1<<20, "kernel read-ahead size (root only)")
 	f.IntVar(&m.MaxBackground, "max-background", 1024, "maximum kernel read-ahead and writeback requests in flight")
 	unitflag.Size(f, &m.FileMemory, "file-memory", 4<<20, "memory buffer limit for each file being written")
-	unitflag.Size(f, &m.TotalMemory, "memory", 96<<20, "memory buffer limit for all files being written")
+	unitflag.Size(f, &m.TotalMemory, "memory", 96<<20,
+		"memory buffer limit for all files being written; more also lengthens the windows of streams")
 	f.StringVar(&m.SpillDir, "spill-dir", fuse.SpillFolder(),
 		"directory for files that exceed the memory limits and can't be streamed")
 	unitflag.Size(f, &m.SpillMax, "spill-max", 64<<30, "total size limit of spilled files")

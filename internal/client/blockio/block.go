@@ -23,6 +23,8 @@ const (
 	readWindow   = 256 << 10        // bytes verified and copied at a time, to stay in the CPU cache
 	refusalTime  = 200 * time.Millisecond
 	listenAfter  = time.Second // a put that takes longer listens for an early refusal
+
+	bytesPerIdleConn = 12 << 20 // of Config.ExtraMemory give a reader one more request in flight
 )
 
 // Exponential backoff after a Busy reply. Jitter keeps clients from retrying in step.

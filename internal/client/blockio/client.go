@@ -21,6 +21,9 @@ type Config struct {
 	Random  func() uint64 // for jitter
 	Logger  *slog.Logger
 
+	// ExtraMemory is the bytes that streams have beyond the default. Their longer windows need more connections.
+	ExtraMemory int64
+
 	// Facts fetches the coordinator's facts, which tell an outage of disks from their loss.
 	Facts func(context.Context) (*wire.Facts, error)
 }
@@ -41,7 +44,9 @@ type Client struct {
 }
 
 // New returns a Client. It connects to block services on demand.
-func New(cfg Config) *Client { return &Client{cfg: cfg, rpc: cfg.RPC} }
+func New(cfg Config) *Client {
+	return &Client{cfg: cfg, rpc: cfg.RPC, conns: connPool{extraIdle: int(cfg.ExtraMemory / bytesPerIdleConn)}}
+}
 
 // Close closes all connections. Requests in progress fail.
 func (c *Client) Close() { c.conns.close() }

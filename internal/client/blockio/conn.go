@@ -18,7 +18,8 @@ import (
 
 // connPool holds the connections to block services, by address. A connection carries one request at a time.
 type connPool struct {
-	busyWait time.Duration // for tests: replaces diskRequest.busyWait
+	busyWait  time.Duration // for tests: replaces diskRequest.busyWait
+	extraIdle int           // is added to maxIdleConns
 
 	mu     sync.Mutex
 	idle   map[string][]*blockConn
@@ -130,7 +131,7 @@ func (p *connPool) release(b *blockConn, good bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.busy, b)
-	if !good || p.closed || b.stopped.Load() || len(p.idle[b.addr]) >= maxIdleConns {
+	if !good || p.closed || b.stopped.Load() || len(p.idle[b.addr]) >= maxIdleConns+p.extraIdle {
 		b.Close()
 		return
 	}

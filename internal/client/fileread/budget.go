@@ -4,7 +4,7 @@ import "sync"
 
 // Limits of the memory for read-ahead.
 const (
-	readAheadBudget = 96 << 20 // bytes of all readers of one client
+	readAheadBudget = 96 << 20 // bytes of all readers of one client, without Config.ExtraMemory
 	// userFactor is how many times the free bytes one user may hold. A single user thus leaves an eighth to the next
 	// one, and busy users converge on equal parts.
 	userFactor = 7
@@ -12,6 +12,8 @@ const (
 
 // budget divides the memory for read-ahead among users. Nobody waits for it: a read without it goes to the disks.
 type budget struct {
+	size int64
+
 	mu     sync.Mutex
 	held   int64
 	byUser map[any]int64
@@ -21,7 +23,7 @@ type budget struct {
 func (b *budget) take(user any, bytes, reserve int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	free := readAheadBudget - b.held - bytes
+	free := b.size - b.held - bytes
 	if free < reserve || b.byUser[user]+bytes > userFactor*free {
 		return false
 	}
@@ -47,12 +49,12 @@ func (b *budget) release(user any, bytes int64) {
 func (b *budget) free() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return readAheadBudget - b.held
+	return b.size - b.held
 }
 
 // mayPrefetch reports whether a user may fetch files that are not open yet. Half of the budget is kept for open files.
 func (b *budget) mayPrefetch(user any) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.byUser[user] <= readAheadBudget-b.held
+	return b.byUser[user] <= b.size-b.held
 }

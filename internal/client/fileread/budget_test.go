@@ -4,7 +4,7 @@ import "testing"
 
 // TestBudgetIsShared: a user who takes all that it can leaves room for the next, and both end up with equal parts.
 func TestBudgetIsShared(t *testing.T) {
-	var b budget
+	b := budget{size: readAheadBudget}
 	takeAll := func(user string) {
 		for b.take(user, chunkSize, 0) {
 		}

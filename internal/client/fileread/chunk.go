@@ -23,6 +23,15 @@ type chunk struct {
 	refs     int // readAhead.chunks, its fetch, and each read that uses it; guarded by readAhead.mu
 }
 
+func (c *chunk) isReady() bool {
+	select {
+	case <-c.ready:
+		return true
+	default:
+		return false
+	}
+}
+
 // newChunk adds a chunk that the caller must fill. It returns nil unless reserve bytes of the budget stay free. mu is
 // held.
 func (a *readAhead) newChunk(from, to, reserve int64) *chunk {

@@ -25,6 +25,8 @@ type Config struct {
 	Timeout time.Duration // how long a read may make no progress
 	Logger  *slog.Logger
 	MinHole int64 // bytes of the shortest span that may be a hole
+	// ExtraMemory is added to the budget for read-ahead, in bytes. The longest window grows in proportion.
+	ExtraMemory int64
 
 	// Cache enables the span cache and the prefetching of files. Open may then succeed for a file that was destroyed.
 	Cache bool
@@ -67,6 +69,7 @@ type Client struct {
 func New(cfg Config) *Client {
 	c := &Client{cfg: cfg, rpc: cfg.RPC, blocks: cfg.Blocks, readers: map[*Reader]struct{}{}}
 	c.scans, c.prefetched = lru.New[eggs.InodeID, *scan](capacity.Of(maxScans)), map[eggs.InodeID]*prefetched{}
+	c.budget.size = readAheadBudget + cfg.ExtraMemory
 	if cfg.Cache {
 		c.spans = newSpanCache()
 	}

@@ -17,7 +17,8 @@
 //
 // All readers share a budget of 96 MiB, which is divided among their users (budget.go). It holds two batches; further
 // streams get single chunks. A stream's requests also ask hard disks to read the rest of each block ahead, in their
-// nodes (stream_hint.go).
+// nodes (stream_hint.go). With Config.ExtraMemory, the window of a run that has to wait grows beyond 16 MiB, up to a
+// sixth of the budget.
 //
 // # The span cache
 //

@@ -87,10 +87,20 @@ func (a *readAhead) beginStep(p []byte, off, readEnd int64) (pieces []piece, unf
 	}
 	for i := range pieces {
 		pieces[i].stream = a.readsOn(r)
+		if c := pieces[i].chunk; c != nil && !c.isReady() {
+			a.extend(r)
+		}
 	}
 	a.drop(func(c *chunk) bool { return !a.runs.need(c.from, c.to) })
 	a.prefetch(r, max(r.horizon(n), min(readEnd, (off+maxWindow)/chunkSize*chunkSize)))
 	return pieces, nil
+}
+
+// extend doubles the window of a run that has used all of it, and still has to wait. mu is held.
+func (a *readAhead) extend(r *run) {
+	if window := maxWindow + r.extension; r.window() == window {
+		r.extension = min(r.extension+window, a.r.c.cfg.ExtraMemory/(readAheadBudget/maxWindow))
+	}
 }
 
 // wholeCount returns the count of consecutive files that were read whole, among those of a similar size.
@@ -179,6 +189,9 @@ func (a *readAhead) prefetch(r *run, horizon int64) {
 		if !missing {
 			r.fetched = end
 			continue
+		}
+		if b := &a.r.c.budget; r.fetched > r.end+maxWindow && b.free() < b.size/2 { // that half is for other runs
+			return
 		}
 		c, later := a.newBatch(r, end)
 		if c == nil && !later {

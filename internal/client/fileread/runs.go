@@ -19,7 +19,7 @@ const (
 
 // Limits of the window, which is how far a run is read ahead.
 const (
-	maxWindow       = 16 << 20  // bytes: about 10 ms of a fast network
+	maxWindow       = 16 << 20  // bytes: about 10 ms of a fast network; see also run.extension
 	announcedWindow = 8 << 20   // bytes, from the start, if the reader is known to read on
 	cheapWindow     = 256 << 10 // bytes that cost less than the round trips of small reads
 	// partShare bounds the window to one part in so many of a run that begins within the file. Such a run is often a
@@ -37,6 +37,7 @@ type run struct {
 	start, end int64
 	fetched    int64 // where its read-ahead ends; at least end
 	reads      int
+	extension  int64 // of maxWindow, since its reads have had to wait
 	announced  bool
 	began      time.Time
 	used       time.Time // when its last read began
@@ -65,7 +66,7 @@ func (r *run) window() int64 {
 		rate := float64(r.length()) / age.Seconds()
 		window = min(window, max(int64(rate*windowTime.Seconds()), slowWindow))
 	}
-	return min(max(window, eggs.PageSize), maxWindow)
+	return min(max(window, eggs.PageSize), maxWindow+r.extension)
 }
 
 // horizon returns the offset up to which the run is fetched after a read of n bytes. It advances in aligned steps that

@@ -26,6 +26,8 @@ type Methods interface {
 	// Successor returns the version that has inherited a file's attributes, or 0. sealed: the coordinator is linking
 	// the file or its next version. It bypasses the cache.
 	Successor(ctx context.Context, id eggs.InodeID) (next eggs.InodeID, sealed bool, err error)
+	// HasReaderKey reports whether the client has a key that can change nothing.
+	HasReaderKey() bool
 	// UploadIdle returns for how long none of the client's uploads has made progress.
 	UploadIdle() time.Duration
 	// WritesToHardDisks reports whether large files in a directory go to hard disks. They then share

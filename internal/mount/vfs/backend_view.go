@@ -101,6 +101,7 @@ func errInView(op string, id eggs.InodeID, name string) error {
 type noTransfers struct{ view View }
 
 func (noTransfers) AnticipateOpen(context.Context, eggs.InodeID) func() { return nil }
+func (noTransfers) HasReaderKey() bool                                  { return false }
 func (noTransfers) UploadIdle() time.Duration                           { return math.MaxInt64 }
 
 func (noTransfers) WritesToHardDisks(context.Context, eggs.InodeID) (bool, error) { return false, nil }
