@@ -126,6 +126,7 @@ func TestUsersWithoutKey(t *testing.T) {
 
 // usersGuide runs each command of the users' page, and checks its effect.
 func usersGuide(l login) {
+	needs.Programs(l.t, "git")
 	run(l.t, l.c, "policy", "set", l.path, "quota=10MiB")
 	then := strings.TrimSpace(l.ok(owner, `mkdir -p work results/sub; echo 1 >work/log; echo r >results/sub/r
 		echo pdf >report.pdf; echo old >notes; date -u +%FT%T.%NZ; echo new >notes; rm -r report.pdf results`))
@@ -133,9 +134,10 @@ func usersGuide(l login) {
 	l.refused(owner, `bash -c 'exec >out.dat; echo half; kill -9 $$'`)
 	l.await("eggs snapshots out.dat | grep unfinished; eggs du -s | grep '^6 B'")
 	effects := map[string][2]string{ // a further script, and a pattern for the output of both
-		"eggs status":                            {"", `(?s)work/log refused.*eggs policy set /\S+/work files=changeable`},
-		"eggs policy set work files=changeable":  {"echo 2 >>work/log; cat work/log", "1\n2\n"},
-		"eggs policy get work":                   {"", `files +changeable`},
+		"eggs status":                                  {"", `(?s)work/log refused.*eggs policy set /\S+/work files=changeable`},
+		"eggs policy set work files=changeable":        {"echo 2 >>work/log; cat work/log", "1\n2\n"},
+		"eggs policy get work":                         {"", `files +changeable`},
+		"git config --global core.createObject rename": {"git init -q g; echo >g/f; git -C g add f; git -C g fsck", ""},
 		"eggs df":                                {"", "10 MiB"},
 		"eggs du":                                {"", `\d B .* work\n`},
 		"eggs snapshots .":                       {"", "replaced .* notes\nunfinished .* out.dat\ndeleted .* report.pdf\n"},
@@ -156,7 +158,7 @@ func usersGuide(l login) {
 			l.t.Errorf("the test does not know the effect of %q", m[1])
 		}
 		delete(effects, m[1])
-		l.ok(owner, strings.ReplaceAll(m[1], "3h", then)+"\n"+effect[0], effect[1])
+		l.ok(owner, "export HOME=$PWD/work; "+strings.ReplaceAll(m[1], "3h", then)+"\n"+effect[0], effect[1])
 	}
 	if len(effects) > 0 {
 		l.t.Errorf("not on the page: %q", effects)
