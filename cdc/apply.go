@@ -100,6 +100,9 @@ func (a *applier) keep() {
 // begin runs a request: it answers it at once, or begins a transaction, or finds the one that the same request began
 // before.
 func (a *applier) begin(r *wire.CdcRequest) applied {
+	if link := r.GetAddLink(); link.GetSource() != nil && a.version < wire.ShortLinksVersion {
+		link.Source = nil // older replicas do not see it
+	}
 	if e := validate(r); e != nil {
 		return applied{reply: &wire.CdcReply{Error: withTextOfVersion(e, a.version)}}
 	}

@@ -286,6 +286,9 @@ func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested Se
 		a = old
 		s.apply(&a, now)
 		into.count(&a, s)
+		if into != nil && into.counted { // this machine's clock may be behind
+			a.Ctime = max(a.Ctime, old.Ctime+1)
+		}
 		if id.IsDir() {
 			a.Ctime = old.Ctime
 			a.advanceCtime(now)
@@ -311,6 +314,9 @@ func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested Se
 		op.run = func(ctx context.Context, op *pendingOp) error {
 			v := setAttrOf(id, op.set.SetAttr)
 			v.Ctime, v.Counted = int64(op.set.at), op.set.counted
+			if v.Counted && v.Set&(setMode|setUID|setGID) != 0 { // a late change of a replaced version is a loss
+				v.IfCurrent = private.Options(&requested).IfCurrent
+			}
 			return b.verb(id, setAttrVerb(v))(ctx, op)
 		}
 		b.add(op, lease.Touch{Inode: uint64(id)})

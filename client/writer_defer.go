@@ -39,7 +39,7 @@ func (w *writer) mayDeferLink() bool {
 	mayBeRejected = mayBeRejected || w.version != (versionOptions{}) || w.content.queue.Len() > 0
 	mayBeRejected = mayBeRejected || w.dir.IsAnchor() || w.needsCoordinator()
 	mayBeRejected = mayBeRejected || w.hasReservedName() && w.c.registrations.Acknowledge(w.dir, w.claim) == nil
-	return !mayBeRejected && (!w.ifAbsent || w.hasReservedName())
+	return !mayBeRejected && !w.charged.file.NearsQuota() && (!w.ifAbsent || w.hasReservedName())
 }
 
 // publishDeferred is uploadDeferred. Unless done is set, the caller must upload what is left and link the file. wmu is

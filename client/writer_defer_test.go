@@ -30,6 +30,10 @@ func TestDeferredUploadObeysLimits(t *testing.T) {
 			}
 			x.ok(x.wb.Sync(bg))
 			x.wantUploaded(x.dir, fit)
+			if policies.Quota != nil { // deferred files could far exceed it before the next report
+				x.ok(write(x.wb, x.dir, "small", 1))
+				x.ok(x.count(0, x.wb.Pending(), nil))
+			}
 		})
 	}
 }

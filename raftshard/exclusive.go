@@ -54,7 +54,8 @@ func queriedFiles(q *wire.ShardQuery) []uint64 {
 
 // home returns wire.Attr.home. Whatever changes it recalls the file or its name.
 func (f *FileRecord) home(id eggs.InodeID) uint64 {
-	if f.GetAnchor() != 0 || eggs.InodeID(f.GetFirstDir()).Shard() != id.Shard() {
+	failsIfCurrent := f.GetSuccession().GetSuccessor() != 0 // also if it has been restored
+	if failsIfCurrent || f.GetAnchor() != 0 || eggs.InodeID(f.GetFirstDir()).Shard() != id.Shard() {
 		return 0
 	}
 	return f.GetFirstDir()

@@ -96,9 +96,10 @@ type Cache struct {
 	report     Report
 	refreshed  time.Time
 	refreshing bool
-	linked     Usage // by this client, ever
-	reported   Usage // the part of linked that the report includes: what it was when the report was requested
-	open       Usage // of files that are being written
+	seemedFull time.Time // when the client's own count last reached the quota
+	linked     Usage     // by this client, ever
+	reported   Usage     // the part of linked that the report includes: what it was when the report was requested
+	open       Usage     // of files that are being written
 	stored     storedCount
 }
 
@@ -156,7 +157,10 @@ func (c *Cache) includeUsageOf(ctx context.Context, below eggs.InodeID) {
 	if below == 0 || below == c.Dir {
 		return
 	}
-	linked := c.linkedNow()
+	c.mu.Lock()
+	linked := c.linked
+	c.seemedFull = time.Now()
+	c.mu.Unlock()
 	r, err := c.source.Fetch(ctx, below)
 	if err != nil {
 		return

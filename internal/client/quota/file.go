@@ -3,6 +3,7 @@ package quota
 import (
 	"context"
 	"slices"
+	"time"
 
 	"eggsfs/eggs"
 )
@@ -44,6 +45,15 @@ func (f *File) ShardMayRefuse(dir eggs.InodeID) bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return c.report.IsVolume || c.Dir == dir && (c.report.MaxBytes > 0 || c.report.MaxFiles > 0)
+	})
+}
+
+// NearsQuota reports whether a quota may be full although its report does not show that yet.
+func (f *File) NearsQuota() bool {
+	return slices.ContainsFunc(f.quotas, func(c *Cache) bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return time.Since(c.seemedFull) < storedLag
 	})
 }
 

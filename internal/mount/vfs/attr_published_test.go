@@ -244,3 +244,29 @@ func TestRefusedLinkLeavesNoSuccessor(t *testing.T) {
 		attrRace{testFS: m}.hasMode(0o644)
 	})
 }
+
+// TestDeferredChmodOfReplacedFile: the next version has the mode, or a sync reports the loss. Only a rival can cause that.
+func TestDeferredChmodOfReplacedFile(t *testing.T) {
+	for _, flags := range []uint32{unix.O_TRUNC, unix.O_APPEND} {
+		for _, late := range []bool{false, true} {
+			runInCluster(t, client.Options{WriteBehind: true}, filesTag(true), func(m *testFS) {
+				m.putElsewhere("f", "old")
+				time.Sleep(time.Minute)
+				m.ok(m.setMode(m.lookupInRoot(Caller{}, "f").ID, 0o600))
+				writer := m
+				if late {
+					m.partition(true)
+					m.options = client.Options{Network: m.net.Host(clusterHost)}
+					writer = m.second()
+				}
+				writer.put("f", flags, 3, "new")
+				m.partition(false)
+				lost := m.Sync()
+				a, err := m.other.Walk(m.ctx, "/f")
+				if m.ok(err); (lost != nil) != late || (a.Mode == 0o600) == late {
+					t.Errorf("flags %#x, late %t: mode %o; sync: %v", flags, late, a.Mode, lost)
+				}
+			})
+		}
+	}
+}
