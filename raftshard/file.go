@@ -95,6 +95,8 @@ func (a *apply) writing(file uint64) (eggs.InodeID, *TransientRecord, error) {
 	t.Deadline = t.File.limitDeadline(a.now + life(t))
 	if kept {
 		t.KeptDeadline = t.Deadline
+	}
+	if kept && id != a.constructed { // otherwise this request has noted it
 		a.noteWriter(t)
 	}
 	a.transient.touch(a.tx, id)

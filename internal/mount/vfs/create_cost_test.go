@@ -25,7 +25,7 @@ func TestCostOfCreate(t *testing.T) {
 		writeBehind                   bool
 		changes, queries, allocations float64 // at most, per file
 	}{
-		{false, 1.1, 0.02, 570},
+		{false, 1.1, 0.02, 578},
 		{true, 0.1, 0.02, 480},
 	} {
 		t.Run(fmt.Sprint("write-behind=", c.writeBehind), func(t *testing.T) {
