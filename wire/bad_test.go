@@ -365,3 +365,11 @@ func TestListenInUse(t *testing.T) {
 	_, err = Listen(Machine, "192.0.2.77:1", nil, false, nil)
 	wantKind(t, "not an address of this machine", err, eggs.Invalid)
 }
+
+// TestPlainBlocksRefused: the client took the node's refusal for a header of 1.9 GB.
+func TestPlainBlocksRefused(t *testing.T) {
+	err := ReadBlockFrame(strings.NewReader(wrongPort), &BlockReply{})
+	if err == nil || !strings.Contains(err.Error(), "--block-tls on") {
+		t.Errorf("got %v", err)
+	}
+}

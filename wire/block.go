@@ -75,6 +75,9 @@ func ReadBlockFrame(r io.Reader, m Message) error {
 	if _, err := io.ReadFull(r, *buf); err != nil {
 		return err
 	}
+	if string(*buf) == wrongPort[:lenBytes] {
+		return eggs.E("wire.ReadBlockFrame", eggs.Invalid, "the node requires TLS for blocks: set --block-tls on")
+	}
 	n := binary.LittleEndian.Uint32(*buf)
 	if n > MaxBlockFrame {
 		return eggs.E("wire.ReadBlockFrame", eggs.TooLarge, fmt.Sprintf(
