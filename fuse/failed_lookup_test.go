@@ -105,7 +105,7 @@ func TestFailedLookupKeepsMountsInSnapshots(t *testing.T) {
 // TestFailedLookupGrantsNothing: a user who may not reach a name of the past does not get its node.
 func TestFailedLookupGrantsNothing(t *testing.T) {
 	r := newOldKernelMount(t)
-	r.sh(`mkdir -p p/d open; chown 1 p; chmod 700 p; chmod 711 open; echo > open/f`)
+	r.sh(`mkdir -p p/d open; chown 1 p; chmod 700 p; chmod 700 open; echo > open/f`)
 	r.finished()
 	r.snapshot(".", "s")
 	inSnapshot, atTime := "p/d/.snapshot/s", ".snapshot/"+timestamp()+"/open/f"
