@@ -36,7 +36,7 @@ func (w *randomShard) attrAt(id, epoch uint64) *wire.Attr {
 	at := w.query(&wire.ShardQuery{Query: &wire.ShardQuery_Stat{
 		Stat: &wire.Stat{Ids: []uint64{id}, Epoch: epoch},
 	}}).GetStat().Attrs[0]
-	at.Usage, at.Stored = nil, 0
+	at.Usage, at.Stored, at.Home = nil, 0, 0 // the home concerns only the leases of the present
 	return at
 }
 
