@@ -32,7 +32,9 @@ func (m *model) setQuota() {
 	}
 	m.note("%s may have %d bytes", dir, limit)
 	m.touched = []string{}
-	m.meetStoredLimit(dir)
+	if m.volumeOf(dir) == 0 { // a volume counts shared blocks once, and only every 10 s
+		m.meetStoredLimit(dir)
+	}
 	m.must(m.client.SetPolicy(m.ctx, m.dirs[dir], &wire.Policies{Quota: &wire.QuotaPolicy{MaxBytes: uint64(limit)}}, 0))
 	m.quotas[dir] = limit
 	time.Sleep(client.PolicyKeep)
