@@ -126,7 +126,8 @@ func (u *linkUpgrade) checkStatus(t *testing.T) {
 	page, err := io.ReadAll(reply.Body)
 	require.NoError(t, err)
 	status := u.sh(t, "", `$oldeggs status --exit-code; $neweggs status --exit-code`)
-	for _, text := range []string{string(page), status} {
+	withoutPath := strings.Replace(want, u.old.Dir, "one", 1) // the page needs no key
+	for text, want := range map[string]string{string(page): withoutPath, status: want} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing in:\n%s", want, text)
 		}
