@@ -167,9 +167,11 @@ func upgradeFrom(t *testing.T, r release) {
 		u.protocol6.end()
 	}
 	u.fields()
-	user := loginOf(t, c, old).home(t, "/user")
-	for _, command := range []string{"du", "df", "policy get .", "policy set . files=inherit", "snapshots .", "undelete f"} {
-		user.refused(owner, "eggs "+command, "the mount is too old")
+	if r.protocol >= wire.KeyRolesVersion {
+		user := loginOf(t, c, old).home(t, "/user")
+		for _, command := range []string{"du", "df", "policy get .", "policy set . files=inherit", "snapshots .", "undelete f"} {
+			user.refused(owner, "eggs "+command, "the mount is too old")
+		}
 	}
 	l.end()
 	for _, bin := range []string{binaries, old} {
