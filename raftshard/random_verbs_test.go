@@ -368,6 +368,7 @@ func (w *randomShard) forget() {
 	}
 	w.past = slices.Delete(w.past, i, i+1)
 	w.forgotten[dirName{v.Dir, v.Name}] = true
+	delete(w.thin, snapshotName{v.Dir, v.Name, v.Time}) // a hidden marker may take its place
 	r := w.do(&wire.Verb{Verb: &wire.Verb_RemoveSnapshotEdge{RemoveSnapshotEdge: v}})
 	switch eggs.Kind(r.Error.GetKind()) {
 	case eggs.Other:
