@@ -63,6 +63,14 @@ func TestLookupDuringFirstLink(t *testing.T) {
 			entry(t, c, eggs.Root, "a")
 		}
 		must(t, <-done)
+		// The linker's own change keeps the file out of its cache, but not the anchor, which has the places.
+		anchor := entry(t, w.Client(), far, "b").Anchor
+		cached, err := c.Stat(bg, anchor)
+		must(t, err)
+		stored, err := w.Client().Stat(bg, anchor)
+		if must(t, err); !reflect.DeepEqual(cached, stored) {
+			t.Errorf("the linker has the anchor\n%+v, want\n%+v", cached, stored)
+		}
 		wantFile(t, c, far, "b", "x", 2)
 	})
 }
