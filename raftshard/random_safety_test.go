@@ -52,6 +52,12 @@ func (w *randomShard) spansOf(id uint64) []*wire.Span {
 	return slices.DeleteFunc(w.coveredSpans(id).Spans, func(s *wire.Span) bool { return len(s.Locations) == 0 })
 }
 
+// hasLostSpan reports whether an open file has more damaged blocks in a span than parity. A join can bring those.
+func (w *randomShard) hasLostSpan(id uint64) bool {
+	isLost := func(s *wire.Span) bool { return len(s.Damaged) > int(s.Locations[0].P) }
+	return slices.Contains(w.open, id) && slices.ContainsFunc(w.spansOf(id), isLost)
+}
+
 // mark marks a block as damaged, or as intact.
 func (w *randomShard) mark() {
 	files := slices.DeleteFunc(slices.Clone(w.linked), func(id uint64) bool { return len(w.spansOf(id)) == 0 })

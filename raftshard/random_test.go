@@ -267,8 +267,11 @@ func (w *randomShard) lease() {
 	}
 }
 
-// expect fails unless the reply's kind is the wanted one.
+// expect fails unless the reply's kind is the wanted one, or it refuses an open file whose content is lost.
 func (w *randomShard) expect(what string, r *wire.ShardReply, want eggs.Kind) bool {
+	if eggs.Kind(r.Error.GetKind()) == eggs.IO && w.hasLostSpan(r.Error.Inode) {
+		return false
+	}
 	if got := eggs.Kind(r.Error.GetKind()); got != want {
 		w.t.Fatalf("%s: %v, want %v: %v", what, got, want, r.Error.AsError())
 	}
