@@ -17,6 +17,10 @@ import (
 
 func (c *Client) leasesFiles() bool { return c.protocol() >= wire.FileLeasesVersion }
 
+func (h *holder) isFar(e *Entry) bool {
+	return e.Anchor != 0 || cacheOf(h).Moved(uint64(e.Target)).Dir != 0
+}
+
 // fillCached gives a far entry its attributes, if the result is Hit.
 func (h *holder) fillCached(e *Entry) lease.State {
 	file := uint64(e.Target)
@@ -46,7 +50,7 @@ func (h *holder) fillFar(ctx context.Context, entries []Entry) error {
 	byShard, expired := map[eggs.ShardID][]*Entry{}, map[eggs.ShardID]bool{}
 	for i := range entries {
 		e := &entries[i]
-		if e.Attr != nil || e.Anchor == 0 && cacheOf(h).Moved(uint64(e.Target)).Dir == 0 {
+		if e.Attr != nil || !h.isFar(e) {
 			continue
 		}
 		if state, shard := h.fillCached(e), e.Target.Shard(); state != lease.Hit {

@@ -97,7 +97,8 @@ func (c *Client) LinkFound(
 		if file.Anchor = eggs.InodeID(stub.GetAnchor()); err == nil {
 			return c.afterLink(ctx, *file, stub.GetEffect()), nil
 		}
-		if k := eggs.KindOf(err); file.Anchor != 0 || k != eggs.Exist && k != eggs.NotExist {
+		aboutName := eggs.KindOf(err) == eggs.Exist || eggs.KindOf(err) == eggs.NotExist
+		if file.Anchor != 0 || !aboutName {
 			return Attr{}, err
 		}
 		// Nothing has changed, and either name can be the cause. Separate requests tell which.

@@ -203,5 +203,6 @@ func (c *Config) validate() error {
 // staysReadOnly reports whether no remount can make the mount writable.
 func (c *Config) staysReadOnly() bool {
 	live, ok := c.Client.(private.Client)
-	return c.PastView != PastView{} || ok && private.Of(live).HasReaderKey()
+	isReader := ok && private.Of(live).HasReaderKey()
+	return c.PastView != PastView{} || isReader
 }

@@ -56,7 +56,11 @@ func (m *mountVersions) addPath(ctx context.Context, p string) error {
 	last := n.Versions[len(n.Versions)-1]
 	for _, v := range n.Versions {
 		isItself := isDir && v.Target == last.Target
-		if m.who && v.To != 0 || !m.who && !isItself {
+		listed := !isItself
+		if m.who {
+			listed = v.To != 0
+		}
+		if listed {
 			m.add(n.Dir, v)
 		}
 	}

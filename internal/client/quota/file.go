@@ -44,7 +44,8 @@ func (f *File) ShardMayRefuse(dir eggs.InodeID) bool {
 	return slices.ContainsFunc(f.quotas, func(c *Cache) bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return c.report.IsVolume || c.Dir == dir && (c.report.MaxBytes > 0 || c.report.MaxFiles > 0)
+		isOwnQuota := c.Dir == dir && (c.report.MaxBytes > 0 || c.report.MaxFiles > 0)
+		return c.report.IsVolume || isOwnQuota
 	})
 }
 

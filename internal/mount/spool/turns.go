@@ -24,8 +24,8 @@ const (
 // AwaitTurn waits until there is memory to send the file's local bytes, since w holds them until they are stored. The
 // caller then calls done. A file in memory or with a slot does not wait, nor do a few overlays.
 func (f *File) AwaitTurn(ctx context.Context, w Writer) (done func()) {
-	crowded := f.lim.spillFiles.Load() > f.lim.maxSlots()
-	if f.staged() || f.tail != nil || f.over != nil && crowded {
+	oneOfManyOverlays := f.over != nil && f.lim.spillFiles.Load() > f.lim.maxSlots()
+	if f.staged() || f.tail != nil || oneOfManyOverlays {
 		return f.lim.turns.await(ctx, w, f.unsent())
 	}
 	return func() {}

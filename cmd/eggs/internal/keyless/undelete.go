@@ -93,7 +93,8 @@ func (r *restore) choose(versions []history.Item) (history.Item, bool) {
 	}
 	for _, v := range slices.Backward(versions) {
 		wasCurrent := v.From <= r.At && r.At < cmp.Or(v.To, r.At+1)
-		if wasCurrent || r.At == 0 && v.To != 0 && !v.Announcement {
+		isLastEnded := r.At == 0 && v.To != 0 && !v.Announcement
+		if wasCurrent || isLastEnded {
 			return v, true
 		}
 	}
