@@ -23,7 +23,7 @@ func (t *Table) tickLoop() {
 	}
 }
 
-// tick ends idle registrations and delegations, and sends the heartbeats that are due.
+// tick follows new leaders, ends idle registrations and delegations, and sends the heartbeats that are due.
 func (t *Table) tick() (again bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -31,6 +31,9 @@ func (t *Table) tick() (again bool) {
 	var registered, due [eggs.Shards]bool
 	for _, d := range t.dirs {
 		r := d.reg
+		if r != nil { // also while a request or a heartbeat waits for a failover
+			t.watch(d.id.Shard())
+		}
 		if len(d.leases.ended) > 0 {
 			d.leases.due = true
 			t.update(d)
@@ -53,7 +56,6 @@ func (t *Table) tick() (again bool) {
 	byNode, cluster := map[eggs.NodeID][]uint32{}, t.cfg.RPC.Map()
 	for shard := range uint32(eggs.Shards) {
 		if registered[shard] && !t.beating[shard] {
-			t.watch(eggs.ShardID(shard))
 			node := t.cfg.RPC.Leader(cluster, eggs.GroupID(shard))
 			byNode[node] = append(byNode[node], shard)
 		}

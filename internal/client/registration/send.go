@@ -155,6 +155,7 @@ func (t *Table) register(d *directory, v *wire.Register, claims []*Claim, locks 
 		return nil, nil
 	case err == nil:
 		r.live, d.time = true, max(d.time, eggs.Time(reply.Time))
+		t.watch(d.id.Shard()) // the reply may be a new leader's
 		return reply, nil
 	case v.Create:
 		d.reg = nil
