@@ -20,6 +20,7 @@ func TestFindTests(t *testing.T) {
 	for name, want := range map[string]bool{
 		"whole.TestWhole": true, "whole.TestModel": true, "whole.TestYears": true, "sim.TestReplay": true,
 		"mounts.TestSharing": true, "mounts.TestBudget": false, "mounts.TestMutants": false,
+		"whole.TestFailoverBound": true,
 	} {
 		if got := slices.ContainsFunc(tests, func(x *test) bool { return x.String() == name }); got != want {
 			t.Errorf("%s is found: %t", name, got)

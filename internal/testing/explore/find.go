@@ -29,7 +29,8 @@ func findTests(root string) (tests []*test, _ error) {
 			}
 			reached := map[string]bool{}
 			uses.reach(name, reached)
-			if series := reached["seed.Runs"] || reached["seed.Check"]; series || reached["seed.Rand"] {
+			series := reached["seed.Runs"] || reached["seed.Check"]
+			if series || reached["seed.Rand"] || reached["seed.Get"] {
 				tests = append(tests, &test{dir: dir, name: name, isSeries: series})
 			}
 		}

@@ -1,5 +1,5 @@
-// Command explore runs the random tests with new seeds, for `make explore`. A test is random if it calls Rand, Runs or
-// Check of package seed, directly or through the functions of its package's test files.
+// Command explore runs the random tests with new seeds, for `make explore`. A test is random if it calls Get, Rand,
+// Runs or Check of package seed, directly or through the functions of its package's test files.
 package main
 
 import (

@@ -1,6 +1,6 @@
 // Package seed is the source of randomness of all tests. Without its environment variables the seeds are fixed, so
-// `make test` makes the same choices in every run. `make explore` tries new seeds on the tests that call Rand, Runs or
-// Check. A test logs the seed that it uses.
+// `make test` makes the same choices in every run. `make explore` tries new seeds on the tests that call Get, Rand,
+// Runs or Check. A test logs the seed that it uses.
 package seed
 
 import (
