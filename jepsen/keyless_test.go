@@ -43,7 +43,7 @@ type login struct {
 func newLogin(t *testing.T) login {
 	needs.Root(t)
 	needs.Programs(t, "setpriv", "unshare")
-	return loginOf(t, start(t, 1, "--reserve", "1MiB"), binaries, "--cross-volumes")
+	return loginOf(t, start(t, 1, "--reserve", "1MiB"), binaries, "--cross-volumes", "--block-tls", "on")
 }
 
 // loginOf mounts with the program in the folder bin.
