@@ -124,10 +124,12 @@ type p95 struct {
 	n  atomic.Uint32 // samples so far, up to minSamples
 }
 
-// observe records a sample, and reports whether it was within the estimate.
+// observe records a sample, and reports whether it was within the estimate. A young estimate is still near its first
+// sample, which half of all reads exceed. It gets the margin of a hedge.
 func (u *p95) observe(took time.Duration) bool {
 	old, now := u.ns.Load(), max(int64(took), 1)
-	if u.n.Load() < minSamples {
+	young := u.n.Load() < minSamples
+	if young {
 		u.n.Add(1)
 	}
 	switch {
@@ -135,7 +137,7 @@ func (u *p95) observe(took time.Duration) bool {
 		u.ns.Store(now)
 	case now > old:
 		u.ns.Store(old + old/8 + 1)
-		return false
+		return young && now <= hedgeFactor*old
 	default:
 		u.ns.Store(old - old/(8*19))
 	}

@@ -55,3 +55,20 @@ func TestHedgeDelay(t *testing.T) {
 		t.Error("all disks are slow, but allSlow is false")
 	}
 }
+
+// TestJitterIsNoOverload: a new client took reads that were a little slower than its first ones for overload, and then
+// waited for a hung disk without a hedge.
+func TestJitterIsNoOverload(t *testing.T) {
+	for factor, want := range map[time.Duration]bool{2: false, 10: true} {
+		var x latencies
+		for d := range eggs.DiskID(4) {
+			x.observe(d, eggs.PageSize, time.Millisecond)
+			for range 3 {
+				x.observe(d, eggs.PageSize, factor*time.Millisecond)
+			}
+		}
+		if x.allSlow() != want {
+			t.Errorf("after reads of %d times the first one's latency, allSlow is %t", factor, !want)
+		}
+	}
+}
