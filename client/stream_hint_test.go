@@ -3,7 +3,7 @@ package client_test
 import (
 	"bytes"
 	"testing"
-	"testing/synctest"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -37,7 +37,7 @@ func TestStreamHint(t *testing.T) {
 				}
 			}
 			r.Close()
-			synctest.Wait()
+			time.Sleep(10 * time.Millisecond) // requests that Close has canceled are still on the network
 			if n := hints(disks) - before; n > 0 != wantHints {
 				t.Errorf("%s: %d hints", what, n)
 			}
