@@ -19,6 +19,7 @@ func (v version) continues(old version) bool { return old.data == "" || v.rewrit
 // changes is what was done to a changeable file since the version that it builds on.
 type changes struct {
 	truncated bool
+	edits     bool   // they began on content, even if they have moved to an empty version since
 	written   []span // outside the tail
 	appends   bool   // the bytes from the first O_APPEND write on are the tail
 	tail      int
@@ -40,7 +41,7 @@ func (c *changes) record(off, n, size int, appends bool) {
 	}
 }
 
-func (d *draft) beganEmpty() bool { return d.truncated || d.from.data == "" }
+func (d *draft) beganEmpty() bool { return d.truncated || d.from.data == "" && !d.edits }
 
 // replacesWhole reports whether a draft takes the place of another mount's version instead of being merged with it.
 func (d *draft) replacesWhole(theirs version) bool {
@@ -56,6 +57,7 @@ func (d *draft) replacesWhole(theirs version) bool {
 // rebase resolves a write conflict. It reports false if the draft has no changes left.
 func (d *draft) rebase(theirs version) bool {
 	whole, mine := d.replacesWhole(theirs), d.data
+	d.edits = !d.beganEmpty()
 	if d.from, d.truncated = theirs, whole; whole {
 		return true
 	}
