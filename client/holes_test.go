@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -66,7 +67,8 @@ func TestHoles(t *testing.T) {
 			if got := get(t, other, wr.ID()); !bytes.Equal(got, want) {
 				t.Fatal("it reads as other bytes")
 			}
-			other.Close() // a hedged read may still be in flight
+			other.Close()
+			time.Sleep(10 * time.Millisecond) // canceled reads may still be on the network
 			r, err := c.Open(bg, wr.ID())
 			must(t, err)
 			before := gets()
