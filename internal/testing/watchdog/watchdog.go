@@ -40,6 +40,8 @@ func (l Limits) Run(cmd *exec.Cmd) error {
 		}
 		pids, used := processTree(cmd.Process.Pid)
 		switch {
+		case len(pids) == 0: // it has just ended
+			continue
 		case exceeded != nil:
 			signal = syscall.SIGKILL
 		case used > l.CPU:
@@ -81,7 +83,9 @@ func processTree(root int) (pids []int, used time.Duration) {
 			ticks[pid] += n
 		}
 	}
-	pids = []int{root}
+	if _, exists := ticks[root]; exists {
+		pids = []int{root}
+	}
 	for i := 0; i < len(pids); i++ {
 		pids, used = append(pids, children[pids[i]]...), used+time.Duration(ticks[pids[i]])*tick
 	}

@@ -25,3 +25,22 @@ func TestLimits(t *testing.T) {
 		})
 	}
 }
+
+// TestEndDuringCheck: a process that ended at the moment of a check showed no CPU time, and was reported as idle.
+func TestEndDuringCheck(t *testing.T) {
+	needs.Programs(t, "echo")
+	t.Parallel()
+	const idle = 3 * time.Second
+	cmd := exec.Command("echo")
+	cmd.Stdout = slowWriter(idle + time.Second) // delays Wait past the check
+	if err := (Limits{CPU: time.Minute, Idle: idle}).Run(cmd); err != nil && strings.Contains(err.Error(), "idle") {
+		t.Error(err)
+	}
+}
+
+type slowWriter time.Duration
+
+func (w slowWriter) Write(p []byte) (int, error) {
+	time.Sleep(time.Duration(w))
+	return len(p), nil
+}
