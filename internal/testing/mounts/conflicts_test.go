@@ -41,7 +41,10 @@ func (c *changes) record(off, n, size int, appends bool) {
 	}
 }
 
-func (d *draft) beganEmpty() bool { return d.truncated || d.from.data == "" && !d.edits }
+func (d *draft) beganEmpty() bool {
+	foundEmpty := d.from.data == "" && !d.edits
+	return d.truncated || foundEmpty
+}
 
 // replacesWhole reports whether a draft takes the place of another mount's version instead of being merged with it.
 func (d *draft) replacesWhole(theirs version) bool {
