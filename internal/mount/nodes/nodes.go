@@ -54,6 +54,7 @@ const (
 	Waiting      // it is a draft before its OPEN
 	Writable     // it has no unpublished changes
 	Written
+	Overwritten // a twin whose writers have published another file
 )
 
 // Table has the nodes that are not their file's first version, and the retries of system calls.

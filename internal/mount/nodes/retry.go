@@ -109,6 +109,18 @@ func (t *Table) Take(thread uint32, writes bool) Retry {
 	return r
 }
 
+// TakeDraft removes the draft from a thread's retry, and returns it or 0. The drafts of thread 0 stay, since another
+// caller may be waiting for them.
+func (t *Table) TakeDraft(thread uint32) (draft eggs.InodeID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.current(thread); r.Draft != 0 {
+		draft, r.Draft = r.Draft, 0
+		t.retries.Put(thread, r)
+	}
+	return draft
+}
+
 // MayBeLast reports whether an OPEN of a finished write-once file by thread 0 must not be refused. Of several callers
 // at once, any may be at its last try. So each gets the node that it has found, as on a local disk. urgent:
 // the OPEN truncates, or the kernel reads its node from a local copy.

@@ -88,6 +88,14 @@ func (fs *FS) lookupOpen(ctx context.Context, f *file) (Entry, error) {
 
 // Lookup finds a name.
 func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name string) (Entry, error) {
+	e, err := fs.lookupName(ctx, c, dir, name)
+	if e.ID == 0 { // no second OPEN follows, and the thread's later calls must not find its draft
+		fs.dropUnusedDraft(fs.nodes.TakeDraft(c.PID))
+	}
+	return e, err
+}
+
+func (fs *FS) lookupName(ctx context.Context, c Caller, dir eggs.InodeID, name string) (Entry, error) {
 	if len(name) > eggs.MaxName {
 		return Entry{}, eggs.NameTooLong
 	}
@@ -166,6 +174,9 @@ func (fs *FS) tryLookupFile(ctx context.Context, c Caller, at dentry, a client.A
 				return Entry{}, err
 			}
 		}
+	}
+	if err := fs.separateOverwritten(ctx, at, &a); err != nil {
+		return Entry{}, err
 	}
 	if f := t.file(fs.nodes.Of(first)); f != nil {
 		switch useOpenFile, err := f.mode().onLookup(ctx, at, &a); {

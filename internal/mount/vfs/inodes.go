@@ -85,6 +85,8 @@ func (t *inodeTable) use(node eggs.InodeID) nodes.Use {
 		return nodes.Unused
 	case n.file == nil || !n.file.hasName() && nodes.IsTwin(node):
 		return nodes.Taken
+	case nodes.IsTwin(node) && n.file.hasOverwrittenBase():
+		return nodes.Overwritten
 	case n.file.state.unpublished():
 		return nodes.Written
 	}

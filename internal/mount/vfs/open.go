@@ -137,8 +137,8 @@ func (fs *FS) noteStale(c Caller, node eggs.InodeID, writes bool, err error) err
 func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint32) (*Handle, error) {
 	h := &Handle{fs: fs, node: node, flags: flags, publishes: Mutates(flags), opener: c.PID, uid: c.UID}
 	last := fs.takeRetry(&c, h.publishes)
-	if unused := fs.inodes.standIn(last.Draft); unused.draft != nil && last.Draft != node && unused.expiry.Stop() {
-		unused.draft.dropDraft()
+	if last.Draft != node {
+		fs.dropUnusedDraft(last.Draft)
 	}
 	if err := fs.open(ctx, origin{c, h}, last); err != nil {
 		return nil, fs.noteStale(c, node, h.publishes, err)

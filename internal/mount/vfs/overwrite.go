@@ -42,6 +42,38 @@ func (fs *FS) twinFor(ctx context.Context, c Caller, at dentry, a *client.Attr) 
 	return 0
 }
 
+// hasOverwrittenBase reports whether a write-once file was published as another file than its node stands for.
+// inodeTable.mu is held.
+func (f *file) hasOverwrittenBase() bool {
+	return !f.isChangeable() && f.id != 0 && f.id != nodes.Base(f.node)
+}
+
+// separateOverwritten gives a write-once file a twin as its node if its overwrite is still open under the present one.
+// Such a file has a name if it was restored, or was renamed while it was written without a lease.
+func (fs *FS) separateOverwritten(ctx context.Context, at dentry, a *client.Attr) error {
+	t := fs.inodes
+	isTaken := func() bool {
+		f := t.fileLocked(fs.nodes.Of(a.ID))
+		return f != nil && f.hasOverwrittenBase()
+	}
+	t.mu.RLock()
+	taken := isTaken()
+	t.mu.RUnlock()
+	if !taken || a.First != 0 || fs.nodes.Stable {
+		return nil
+	}
+	e, err := fs.entryAt(ctx, at) // the lookup may be older than the publish
+	if err != nil || e.Target != a.ID {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if isTaken() {
+		t.assign(a.ID, t.record(fs.nodes.Twin(a.ID, false)))
+	}
+	return nil
+}
+
 // isUnclosed reports whether a writer has the file, which may be nil, open. Further writers share its node.
 func (f *file) isUnclosed() bool {
 	if f == nil {
@@ -103,6 +135,13 @@ func (f *file) openDraft(by origin) (ok bool, err error) {
 		f.attach(by.h)
 	}
 	return true, err
+}
+
+// dropUnusedDraft ends the draft of a node, which may be 0, before its expiry.
+func (fs *FS) dropUnusedDraft(node eggs.InodeID) {
+	if s := fs.inodes.standIn(node); s.draft != nil && s.expiry.Stop() {
+		s.draft.dropDraft()
+	}
 }
 
 // dropDraft ends a draft that nobody has opened.
