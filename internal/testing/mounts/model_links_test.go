@@ -184,6 +184,9 @@ func (w *world) linkDuringOutage(m *mount, from, to target, call func() error) (
 	if tree[from.path].Anchor != 0 {
 		w.anchor(m, from.path)
 	}
+	if home := w.homeOf(from.path); err != nil && isHome(home) { // this mount knows no more of it than the others
+		w.noteLink(home)
+	}
 	_, linked := tree[to.path]
 	w.require(err == nil == linked || eggs.KindOf(err) == eggs.Indeterminate, "%v, but linked: %t", err, linked)
 	if w.require(err == nil || isOutage(err), "got %v", err); linked {

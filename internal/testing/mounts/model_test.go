@@ -349,6 +349,9 @@ func (m *model) publish(d *draft) error {
 		}
 		d.merged, f.renumbered = d.merged || d.base == nil, f.renumbered || d.base == nil
 	} else {
+		if d.base != nil && !d.changeable { // if that still has a name, the draft has its node
+			d.base.renumbered = true
+		}
 		f = &file{version: d.next()}
 		m.set(d.mount, d.path, f)
 	}
