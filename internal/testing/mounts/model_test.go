@@ -338,7 +338,8 @@ func (m *model) publish(d *draft) error {
 		d.yielded = true
 		return nil
 	}
-	if d.exclusive && (f != nil || m.isReserved(d.path, d.mount)) {
+	// A sibling has got the name by a rename, so no exclusive operation wins it twice.
+	if d.exclusive && (f != nil && !slices.Contains(d.siblings, f) || m.isReserved(d.path, d.mount)) {
 		m.keep(d)
 		d.fail()
 		return eggs.Exist

@@ -358,7 +358,9 @@ func (w *world) renameSome(m *mount) {
 	w.logf(m, "rename %s %s, flags %d", from.path, to.path, flags)
 	// An outage may leave such a rename half done.
 	publishes := from.draft.isNewLog() || from.draft != nil && from.draft.announced
-	failed := w.change(m, !publishes, func() error {
+	// After an outage, a link's file gets its new policy from the next usage report. This cluster makes none.
+	movesPolicy := w.homeOf(from.path) != from.path && isChangeable(from.path) != isChangeable(to.path)
+	failed := w.change(m, !publishes && !movesPolicy, func() error {
 		by := vfs.Caller{PID: w.newPID()}
 		return m.fs.Rename(m.fs.Context(), by, from.dir, path.Base(from.path), to.dir, path.Base(to.path), flags)
 	}, func() error { return w.rename(m, from.path, to.path, flags != 0) })
