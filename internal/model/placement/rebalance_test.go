@@ -152,8 +152,27 @@ func (m *model) checkMove(routes *wire.Routes, s Span, at int, to eggs.DiskID) {
 // settle rebalances until no disk is a source.
 func (m *model) settle() {
 	m.t.Helper()
+	m.rebalanceUntil(func() bool { return len(m.plan.Sources()) == 0 })
+}
+
+// nothingCanMove reports whether no block of any source has a destination.
+func (m *model) nothingCanMove() bool {
+	for _, source := range m.plan.Sources() {
+		for _, block := range m.disks[source.Disk].blocks {
+			s, at := m.span(block)
+			if _, ok := m.plan.Destination(s, at, m.rnd); ok {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// rebalanceUntil rebalances until a pass moves nothing and done is true.
+func (m *model) rebalanceUntil(done func() bool) {
+	m.t.Helper()
 	for range 200 {
-		if m.rebalance(m.routes(), 5); len(m.plan.Sources()) == 0 {
+		if m.rebalance(m.routes(), 5) == 0 && done() {
 			return
 		}
 	}
@@ -236,9 +255,11 @@ func TestRebalanceUnequalNodes(t *testing.T) {
 	m.wantEven(6, 10)
 	m.disks[3].other, m.disks[4].other, m.disks[5].other = 0, 0, 0
 	m.addNode("", 8000, 8000, 8000)
-	m.settle()
-	if fill := m.disks[0].fill(); fill > 0.5 {
-		t.Errorf("the small node is still %.2f full", fill)
+	m.rebalanceUntil(m.nothingCanMove) // a source may be left with spans that have two blocks on the new node
+	for i, d := range m.disks[:3] {
+		if fill := d.fill(); fill > 0.5 {
+			t.Errorf("disk %d of the small node is still %.2f full", i, fill)
+		}
 	}
 }
 
