@@ -78,6 +78,37 @@ func TestExportResendsOnlyAfterLoss(t *testing.T) {
 	})
 }
 
+// An export has no twins. So a version that is restored under another name needs an id of its own, also if the file is
+// still open after a move to a write-once directory.
+func TestExportRestoreBesideOpenFile(t *testing.T) {
+	for _, target := range []string{changeableDir, writeOnceDir} {
+		runExport(t, 0, func(w *exportWorld) {
+			ctx, f := w.t.Context(), w.create()
+			source, name := path.Dir(f.names[0]), path.Base(f.names[0])
+			for _, p := range []string{"first,", "second,"} {
+				w.appendTo(f, p)
+				w.commit(f)
+			}
+			w.expect(w.server.fs.Rename(ctx, vfs.Caller{}, w.dirs[source], name, w.tree()[target].Target, "f", 0), nil)
+			f.names[0] = path.Join(target, "f")
+			versions, err := w.observer.Versions(ctx, w.dirs[source], name)
+			w.expect(err, nil)
+			for _, data := range []string{"", "first,"} {
+				i := slices.IndexFunc(versions, func(v client.Version) bool { return w.content(v.Target) == data })
+				g := &nfsFile{names: []string{path.Join(source, "restored "+data)}, data: data}
+				w.expect(w.observer.Undelete(ctx, w.dirs[source], versions[i], path.Base(g.names[0]), false), nil)
+				e, err := w.server.lookup(1, g.names[0])
+				w.expect(err, nil)
+				g.node = e.ID
+				w.commit(g)
+				w.appendTo(g, "changed")
+				w.commit(g)
+				w.commit(f)
+			}
+		})
+	}
+}
+
 func runExport(t *testing.T, s uint64, test func(*exportWorld)) {
 	bubble.Run(t, func(t *testing.T) {
 		var history strings.Builder
