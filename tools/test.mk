@@ -15,7 +15,8 @@ MODULES   := . $(S3) $(CSI)
 PATCHED   := $(GO) run ./internal/testing/mutants/overlay $(BIN)/_patched
 PHASE     := $(CURDIR)/tools/phase.sh $(RESULTS)/phases
 SUBMAKE   := $(MAKE) --no-print-directory
-CHECKS    := check-main check-lint check-s3 check-csi check-upgrade check-faults check-kernel check-race
+# They start in this order. Those that wait much run beside main or lint, which use any processor time that is left.
+CHECKS    := check-main check-s3 check-csi check-upgrade check-lint check-faults check-race check-kernel
 
 .PHONY: test check $(CHECKS) deps needs explore race lint golden kernel-test updates
 
@@ -115,6 +116,7 @@ check-lint: lint
 # The tests in which requests overlap. Under the race detector, all tests of these packages would take 11 minutes.
 # The timers of a synctest bubble share one race context, so the detector can crash on several processors: golang/go#78156.
 RACE_SAMPLE := ^Test(Sharing$$|.*(Concurren|Parallel|Race|Recall|Shutdown|Poll))//^mixed$$
+# This is the only check that compiles Pebble with cgo, as make install does.
 check-race:
 	@export CGO_ENABLED=1; $(call gate,race,-race -cpu 1 -run '$(RACE_SAMPLE)' -skip ConcurrentStreams \
 	  ./client ./internal/mount/vfs ./internal/testing/mounts)
@@ -144,8 +146,9 @@ lint: $(TOOLS)/staticcheck $(TOOLS)/gofumpt ## run gofumpt, vet and staticcheck 
 	  { echo "not formatted by gofumpt:"; echo "$$out"; exit 1; }
 	@for module in $(MODULES); do \
 	  (cd $$module && $(GO) vet -tags $(TAGS) ./... && $(TOOLS)/staticcheck -tags $(TAGS) ./...) || exit 1; done
-	@# The planted bugs must compile.
-	@overlay=$$($(PATCHED)) && $(GO) build -overlay=$$overlay ./...
+	@# The planted bugs must compile. Nothing runs this build, so it has only their packages, without optimization.
+	@overlay=$$($(PATCHED)) && packages=$$(grep -oP '[^"]+(?=/patched\.go":)' $$overlay) && \
+	  $(GO) build -overlay=$$overlay -gcflags='-N -l -dwarf=false' $$packages
 
 updates: ## list newer releases of the dependencies, and run govulncheck; run it before a release (needs the network)
 	@GO='$(GO)' tools/updates.sh $(MODULES)

@@ -85,3 +85,6 @@ replace eggsfs => ../../
 
 // gRPC asks for this version, and does not use it. With it, everything above package wire would be compiled twice.
 exclude github.com/planetscale/vtprotobuf v0.6.1-0.20240319094008-0393e58bdf10
+
+// Pebble's errors package asks for this version, and does not use it. In go.work, it would provide gRPC's status package twice.
+exclude google.golang.org/genproto v0.0.0-20230410155749-daa745c078e1
