@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,7 +24,7 @@ import (
 type mountLoad struct {
 	t        *testing.T
 	one, two string
-	pause    time.Duration // of a writer between files; a reader's is half of it
+	pause    atomic.Int64 // see setPause
 	stop     chan struct{}
 	wg       sync.WaitGroup
 
@@ -36,9 +37,10 @@ type mountLoad struct {
 func startMountLoad(t *testing.T, c *cluster.Cluster, pause time.Duration) *mountLoad {
 	t.Helper()
 	l := &mountLoad{
-		t: t, one: mount(t, c), two: mount(t, c), pause: pause,
+		t: t, one: mount(t, c), two: mount(t, c),
 		stop: make(chan struct{}), files: map[string][32]byte{},
 	}
+	l.setPause(pause)
 	t.Cleanup(l.quit) // before the mounts are closed
 	for w := range 2 {
 		require.NoError(t, os.Mkdir(filepath.Join(l.one, fmt.Sprint("w", w)), 0o755))
@@ -47,6 +49,9 @@ func startMountLoad(t *testing.T, c *cluster.Cluster, pause time.Duration) *moun
 	}
 	return l
 }
+
+// setPause sets a writer's pause between files. A reader's is half of it.
+func (l *mountLoad) setPause(pause time.Duration) { l.pause.Store(int64(pause)) }
 
 func (l *mountLoad) quit() {
 	if !l.over() {
@@ -93,7 +98,7 @@ func (l *mountLoad) write(w int) {
 		l.files[name] = sha256.Sum256(b)
 		l.names = append(l.names, name)
 		l.mu.Unlock()
-		time.Sleep(l.pause)
+		time.Sleep(time.Duration(l.pause.Load()))
 	}
 }
 
@@ -114,7 +119,7 @@ func (l *mountLoad) read(w int) {
 			}
 			l.took(begun)
 		}
-		time.Sleep(l.pause / 2)
+		time.Sleep(time.Duration(l.pause.Load()) / 2)
 	}
 }
 

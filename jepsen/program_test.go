@@ -40,8 +40,10 @@ func buildProgram(t *testing.T, tree string) string {
 	sum, err := os.ReadFile(filepath.Join(tree, "go.sum"))
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.sum"), sum, 0o600))
-	cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", "program", ".")
+	// In a workspace, Go reuses the packages that it has compiled for the checkout's own programs.
+	cmd := exec.Command("sh", "-ec", `go work init . "$0"; go build -mod=readonly -ldflags='-s -w' -o program .`, tree)
 	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "GOWORK="+filepath.Join(dir, "go.work"))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("a program that compiled with the release does not compile: %v\n%s", err, out)
 	}

@@ -110,33 +110,41 @@ func upgradeNode(t *testing.T, c *cluster.Cluster, n *cluster.Node, whileStopped
 	waitHealthy(t, c)
 }
 
+// The load is busy while nodes restart and the protocol rises. During the other steps, it would take most of the
+// processor time.
+const busyPause, quietPause = 20 * time.Millisecond, 500 * time.Millisecond
+
 func upgradeFrom(t *testing.T, r release) {
 	old := r.bin
 	oldProgram, newProgram := buildProgram(t, r.source), buildProgram(t, "..")
 	c := startOf(t, old, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, r.protocol)
-	l := startMountLoad(t, c, 20*time.Millisecond)
+	l := startMountLoad(t, c, busyPause)
 	m, err := c.MountOf(binaries)
 	require.NoError(t, err)
-	u := &upgrade{t: t, c: c, old: mount(t, c), now: m.Dir, oldBin: old, trees: map[string]string{}}
+	u := &upgrade{t: t, c: c, old: mount(t, c), now: m.Dir, oldBin: old, load: l, trees: map[string]string{}}
 	if r.protocol >= 6 {
 		u.protocol6 = startProtocol6(u)
 	}
 	open := openFilesOn(u)
 
-	u.step("no node is new")
+	u.quietStep("no node is new")
 	runProgram(t, c, newProgram, "new program")
 	for i, name := range []string{"one node is new", "two nodes are new", "all nodes are new"} {
 		if v := protocol(t, c); v != r.protocol {
 			t.Fatalf("the cluster speaks protocol %d, though node %d cannot", v, i+1)
 		}
 		upgradeNode(t, c, c.Node(i), open.write)
-		u.step(name)
+		if rising := i == 2 && protocol(t, c) < int(wire.MaxVersion); rising {
+			u.step(name)
+		} else {
+			u.quietStep(name)
+		}
 	}
 	waitProtocol(t, c, int(wire.MaxVersion))
 	if r.protocol < int(wire.MaxVersion) {
 		t.Logf("the cluster went from protocol %d to %d", r.protocol, wire.MaxVersion)
-		u.step("the protocol is new")
+		u.quietStep("the protocol is new")
 	}
 	open.finish()
 	runProgram(t, c, oldProgram, "old program")
@@ -176,8 +184,17 @@ type upgrade struct {
 	old, now string            // a mount of the release, and one of this checkout
 	oldBin   string            // folder of the release's binaries
 	trees    map[string]string // the manifest of each directory when it was written
+	load     *mountLoad
 
 	protocol6 *protocol6 // nil for an older release
+}
+
+// quietStep is step with little load.
+func (u *upgrade) quietStep(name string) {
+	u.t.Helper()
+	u.load.setPause(quietPause)
+	defer u.load.setPause(busyPause)
+	u.step(name)
 }
 
 // step writes a tree through each of the two mounts, reads all trees through both, and tries the commands.
@@ -220,7 +237,7 @@ func manifest(t *testing.T, dir string) string {
 	t.Helper()
 	return sh(t, `set -o pipefail; cd '%s'
 		find . -printf '%%y %%m %%U %%G %%s %%T@ %%p %%l\n' | sort; getfattr -Rhd . | sort
-		find . -type f -print0 | sort -z | xargs -0 sha256sum`, dir)
+		find . -type f -print0 | sort -z | xargs -0 cksum`, dir)
 }
 
 // commands uses the eggs command in the folder %[1]s, which finds the cluster by its variables.
