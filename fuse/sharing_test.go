@@ -204,7 +204,7 @@ func TestChangeOutlivesItsBase(t *testing.T) {
 	r.holds("f", next)
 }
 
-var sharingSteps = flag.Int("sharing-steps", 1500, "steps of TestRandomSharing")
+var sharingSteps = flag.Int("sharing-steps", seed.Effort(400, 1500), "steps of TestRandomSharing")
 
 // TestRandomSharing changes, copies, links, moves and deletes files on two mounts in turn, and compares them with byte
 // slices. The collector runs in between.
@@ -248,21 +248,21 @@ func (m *sharingModel) offset(size int) int {
 func (m *sharingModel) step() {
 	dir, name, other := []string{m.dir, m.otherDir}[m.rnd.IntN(2)], m.name(), m.name()
 	at, to := filepath.Join(dir, name), filepath.Join(dir, other)
-	_, taken := m.files[other]
 	switch n := m.rnd.IntN(12); {
 	case len(m.files[name]) == 0 || len(m.files[name]) > 12*mib:
 		m.files[name] = randomBytes(m.rnd, mib+m.rnd.IntN(5*mib))
 		m.ok(os.WriteFile(at, m.files[name], 0o644))
 	case n == 0:
-		m.ok(os.Remove(at))
-		delete(m.files, name)
+		m.remove(at, name)
 		return
-	case n == 1 && !taken:
+	case n == 1 && other != name:
+		m.remove(to, other)
 		m.ok(os.Rename(at, to))
 		m.files[other] = m.files[name]
 		delete(m.files, name)
 		name = other
-	case n == 2 && !taken:
+	case n == 2 && other != name:
+		m.remove(to, other)
 		m.ok(exec.Command("cp", "--sparse=never", at, to).Run())
 		m.files[other], name = bytes.Clone(m.files[name]), other
 	default:
@@ -279,6 +279,14 @@ func (m *sharingModel) step() {
 		m.ok(f.Close())
 	}
 	m.holds(name, m.files[name])
+}
+
+// remove deletes a file if it exists. path is its name on one of the mounts.
+func (m *sharingModel) remove(path, name string) {
+	if _, exists := m.files[name]; exists {
+		m.ok(os.Remove(path))
+		delete(m.files, name)
+	}
 }
 
 // put is pwrite(2) on the model.

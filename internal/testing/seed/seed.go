@@ -88,6 +88,15 @@ func Sample[T any](t testing.TB, few, all T) T {
 	return all
 }
 
+// Effort returns how many steps or histories a test derives from one seed: fixed with the fixed seeds, and searching
+// with chosen ones, as in `make explore` and `make sim`.
+func Effort(fixed, searching int) int {
+	if Chosen() {
+		return searching
+	}
+	return fixed
+}
+
 var seedRapid sync.Once
 
 // Check is rapid.Check with the seed. The flag -rapid.seed, which rapid prints after a failure, takes precedence.

@@ -16,7 +16,13 @@ func TestSeedDecides(t *testing.T) {
 	if got := slices.Collect(Runs(t, 3, 19)); !slices.Equal(got, []uint64{1, 2, 3, 19}) {
 		t.Errorf("default runs: %v", got)
 	}
+	if got := Effort(3, 30); got != 3 {
+		t.Errorf("default effort: %d", got)
+	}
 	t.Setenv(Variable, "2")
+	if got := Effort(3, 30); got != 30 {
+		t.Errorf("effort of seed 2: %d", got)
+	}
 	if Rand(t, 0).Uint64() == first {
 		t.Error("another seed gives the same sequence")
 	}
