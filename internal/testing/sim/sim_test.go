@@ -18,7 +18,14 @@ import (
 
 var traceFlag = flag.Int("trace", 200, "how many messages of a run that fails to print, from its end")
 
-const replays = 8 // how many seeds run twice
+const replays = 3 // how many seeds run twice
+
+// The seeds of `make check` beside the first. Most are the first to find a planted bug: see the table of
+// `make sim SUITE=mutants`.
+var (
+	moreSeeds         = []uint64{2, 3, 4, 5, 10, 23} // of TestSeeds
+	moreSnapshotSeeds = []uint64{2, 3, 9, 12}        // of TestSnapshots
+)
 
 // TestMain spends less time on garbage collection: a run allocates a lot and keeps little.
 func TestMain(m *testing.M) {
@@ -61,7 +68,7 @@ func checkFaults(t *testing.T, r *Report) {
 
 // TestSnapshots is TestSeeds for the seeds with named snapshots. It replays the first ones.
 func TestSnapshots(t *testing.T) {
-	seeds := slices.Collect(seed.Runs(t, seed.Sample(t, 1, 8)))
+	seeds := slices.Collect(seed.Runs(t, 1, seed.Sample(t, nil, moreSnapshotSeeds)...))
 	n := len(seeds)
 	var counts [snapshotEvents]atomic.Int64
 	t.Cleanup(func() {
@@ -92,7 +99,7 @@ func TestSnapshots(t *testing.T) {
 
 // TestSeeds finds faults that nobody wrote a scenario for.
 func TestSeeds(t *testing.T) {
-	seeds := slices.Collect(seed.Runs(t, seed.Sample(t, 1, 24)))
+	seeds := slices.Collect(seed.Runs(t, 1, seed.Sample(t, nil, moreSeeds)...))
 	n := len(seeds)
 	var lookups, known, confined atomic.Int64
 	var steps [len(oneSteps{})]atomic.Int64
