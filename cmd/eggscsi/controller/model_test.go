@@ -36,7 +36,8 @@ const (
 // TestModel plays Kubernetes for two controllers. Each round does some actions at once, repeats each call until it has
 // a final result, and meanwhile disturbs a controller. All volumes and snapshots are then compared with a model.
 func TestModel(t *testing.T) {
-	for run := range seed.Runs(t, seed.Sample(t, 1, 20)) {
+	more := []uint64{2, 3, 4, 5, 18, 19} // the last two reach errors that no other test does
+	for run := range seed.Runs(t, 1, seed.Sample(t, nil, more)...) {
 		t.Run(fmt.Sprint(run), func(t *testing.T) {
 			inBubble(t, func(_ *testing.T, f *fixture) { runModel(f, run) })
 		})

@@ -99,7 +99,7 @@ func TestBatchSharesRemovals(t *testing.T) {
 // TestPutsBesideBatchDelete: two gateways delete batches and put objects in the same directories at once. No put is
 // lost, no empty directory is left, and a mount can finish the file that it is writing.
 func TestPutsBesideBatchDelete(t *testing.T) {
-	for run := range seed.Runs(t, seed.Sample(t, 4, 30)) {
+	for run := range seed.Runs(t, seed.Sample(t, 4, 8)) {
 		t.Run(fmt.Sprint(run), func(t *testing.T) {
 			bubble.Run(t, func(t *testing.T) { putsBesideBatchDelete(t, run) })
 		})

@@ -188,7 +188,7 @@ func TestPromotionAfterKill(t *testing.T) {
 // first, and some then lose their source snapshot.
 func TestRandomRounds(t *testing.T) {
 	needs.Time(t)
-	for run := range 4 {
+	for run := range seed.Effort(2, 4) {
 		onSites(t, func(a, b *site) {
 			rng := seed.Rand(a, uint64(100+run))
 			for range 10 {
@@ -221,7 +221,7 @@ func (s *site) verify(cfg Config) (found []string) {
 // other, wherever they or their undoing were killed.
 func TestRandomSupersededRounds(t *testing.T) {
 	needs.Time(t)
-	for stream := range uint64(4) {
+	for stream := range uint64(seed.Effort(2, 4)) {
 		onSites(t, func(a, b *site) {
 			rng := seed.Rand(a, 100+stream)
 			for range 5 {

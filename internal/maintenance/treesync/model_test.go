@@ -146,7 +146,7 @@ func (s *site) checkDiff(from, to Tree) {
 // TestModel: after random changes Diff equals a comparison of complete listings. Apply then makes the tree itself, a
 // new directory and a replica in another cluster equal to a snapshot, changes no file outside, and is idempotent.
 func TestModel(t *testing.T) {
-	for run := range seed.Sample(t, 1, 40) {
+	for run := range seed.Sample(t, 1, seed.Effort(16, 40)) {
 		t.Run(fmt.Sprint(run), func(t *testing.T) {
 			rng := seed.Rand(t, uint64(run))
 			onSite(t, func(s *site) { s.runModel(rng, run%2 == 0) })

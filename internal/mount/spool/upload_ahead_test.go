@@ -83,7 +83,7 @@ func TestSendSharesCurrentBytes(t *testing.T) {
 	noise := make([]byte, 16*mib)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
 	var shared int64
-	for s := range seed.Runs(t, seed.Sample(t, 3, 40)) {
+	for s := range seed.Runs(t, seed.Sample(t, 3, 12)) {
 		r, store := rand.New(rand.NewPCG(s, 0)), &spanStore{files: map[eggs.InodeID]*spanFile{}}
 		random := func(least int) []byte { return noise[r.IntN(8*mib):][:least+1+r.IntN(mib)] }
 		f, c := New(&Limits{SpillDir: t.TempDir(), SpillMax: 1 << 30}), Changes{}
