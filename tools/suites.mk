@@ -22,7 +22,7 @@ jepsen sim bench long:
 	  sed -nE 's/^$@-([a-z0-9-]+):.*[#]- (.*)/  SUITE=\1|\2/p' tools/suites.mk | awk -F'|' '{ printf "%-26s %s\n", $$1, $$2 }'; \
 	  [ "$(SUITE)" = list ]; fi
 
-upgrade: needs ## upgrade a cluster from each release while clients work; FROM=last or FROM=0.2 chooses one, PART=features one part (about 5 minutes each, as root)
+upgrade: needs ## upgrade a cluster from each release while clients work; FROM=last or FROM=0.2 chooses one, PART=features one part (5 to 10 minutes each, as root)
 	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen -run 'UpgradeFromRelease/^$(PART)' -count=1 -v -timeout 7200s
 
 KUBE_TOOLS ?= $(BIN)/kubernetes

@@ -50,7 +50,7 @@ $(addprefix $(TOOLS)/,gotestsum staticcheck gofumpt): tools/go.mod
 
 # A run of some packages has a record of its own, which must not become the TESTED of make check.
 test: RECORD = $(if $(PKG),packages,short)
-test: $(TOOLS)/gotestsum ## run the quick tests, or those of PKG (./client); needs only Go, and no root (2 minutes; 7 the first time)
+test: $(TOOLS)/gotestsum ## run the quick tests, or those of PKG (./client); needs only Go, and no root (up to 5 minutes; 9 the first time)
 	@$(call gotest,$(RECORD),-short $(or $(PKG),./...))
 	@echo; tools/skipped.sh $(RESULTS)/$(RECORD).json
 	@echo "Also left out: most seeds of the random tests, the S3 gateway, the CSI driver, the Helm chart, the linters,"
@@ -75,7 +75,7 @@ needs:
 # A chosen seed would replace all fixed ones.
 check: export EGGS_SEED =
 check: export EGGS_RUNS =
-check: ## run everything that gates a change, and fail on a skipped test (45 minutes, as root, after make deps)
+check: ## run everything that gates a change, and fail on a skipped test (40 minutes, as root, after make deps)
 	@[ "$$(id -u)" = 0 ] || { echo "make check needs root, for mounts and network namespaces. make test does not." >&2; exit 1; }
 	@tools/needs.sh $(PROGRAMS) $(C_COMPILER) promtool helm qemu-system-x86_64
 	@mkdir -p $(RESULTS) && : >$(RESULTS)/phases && touch $(RESULTS)/check-began
