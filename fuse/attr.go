@@ -133,13 +133,18 @@ func (f *fileSystem) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofus
 		if s.AtimeNow = atime && in.Valid&gofuse.FATTR_ATIME_NOW != 0; atime && !s.AtimeNow {
 			s.Atime = timeOf(in.Atime, in.Atimensec)
 		}
-		var h *vfs.Handle
+		var opened handle
 		if fh, ok := in.GetFh(); ok {
-			h = f.handles.get(fh).file
+			opened = f.handles.get(fh)
+		}
+		if in.Valid&gofuse.FATTR_SIZE != 0 {
+			if st := opened.rollback.checkTruncation(in.Pid); !st.Ok() {
+				return st
+			}
 		}
 		c := callerOf(&in.InHeader, in.Valid&gofuse.FATTR_KILL_SUIDGID != 0)
 		r := f.dirTimes.begin(in.Pid)
-		a, err := f.vfs.SetAttr(c, id, h, optional(in.GetSize()), s)
+		a, err := f.vfs.SetAttr(c, id, opened.file, optional(in.GetSize()), s)
 		return f.replyAttr(r, out, &a, f.noteRefusal(&in.InHeader, "setattr", "", err))
 	})
 }

@@ -93,6 +93,7 @@ func (f *fileSystem) replyOpen(out *gofuse.OpenOut, in *gofuse.InHeader, flags u
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO
 	}
 	opened.position = f.newPositionGuard(h)
+	opened.rollback = newRollbackGuard(flags, out.OpenFlags&gofuse.FOPEN_DIRECT_IO != 0)
 	out.Fh = f.handles.add(opened)
 }
 
@@ -158,9 +159,9 @@ var errOverlappedWrite = eggs.E("fuse.write", eggs.Permission,
 // Write admits the kernel's writeback of mapped pages during the shutdown, too.
 func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (n uint32, st gofuse.Status) {
 	writeback := in.WriteFlags&gofuse.WRITE_CACHE != 0
+	opened := f.handles.get(in.Fh)
 	write := func() gofuse.Status {
 		defer f.observe(opWrite, time.Now())
-		opened := f.handles.get(in.Fh)
 		h := opened.file
 		if h == nil {
 			return gofuse.EBADF
@@ -183,7 +184,11 @@ func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (
 	if writeback {
 		st = write()
 	} else {
+		opened.rollback.beginWrite(in.Pid, in.Flags)
 		st = f.gate.run(write)
+		if st.Ok() {
+			opened.rollback.succeeded()
+		}
 	}
 	if !st.Ok() {
 		return 0, st

@@ -77,6 +77,7 @@ type handle struct {
 	snapshot *snapshotListing
 	opener   *load.Key      // of a file
 	position *positionGuard // may be nil
+	rollback *rollbackGuard // may be nil
 }
 
 // handles are the open handles by the number that the kernel knows.
