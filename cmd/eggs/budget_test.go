@@ -104,6 +104,45 @@ func TestBudgetIsALoss(t *testing.T) {
 	s.run(exitOK, "policy set -q /h stored=1KiB", "the limit stored=1.0 KiB is already exceeded, with 10 KiB")
 }
 
+// TestTimeLikeBudget: a script that meant 30 days by history=30 erased all old versions. The value keeps its meaning.
+func TestTimeLikeBudget(t *testing.T) {
+	needs.Time(t)
+	s := newCommandScript(t)
+	s.run(exitOK, "mkdir /h /empty")
+	s.putAndRemove(s.attr("/h").ID, "f", 10<<10)
+	const warning = "history=30 looks like a time, but means a size of 30 B. For a time, set snapshot=30d"
+	s.run(exitUsage, "policy set /h history=30 quota=1GiB", warning, "10 KiB of old versions", "--yes")
+	if p := s.attr("/h").Policies; p.GetHistory() != nil || p.GetQuota().GetMaxBytes() != 0 {
+		t.Errorf("the refused command has set %v", p)
+	}
+	s.run(exitOK, "policy set -q /empty history=30", warning)
+	s.run(exitOK, "volume make /v history=30", warning)
+	s.run(exitOK, "policy set /h history=6m", "means a size of 6.0 MB")
+	s.run(exitOK, "policy set /h history=30 --yes", warning, "already exceeded")
+	s.run(exitOK, "policy get /h", "of 30 B in old versions")
+	s.run(exitOK, "policy set /h history=30", warning) // a script may repeat it
+	s.omits("policy set /h history=20B", "looks like")
+}
+
+// TestRetentionNamesBudgets: a budget overrode the retention of a subdirectory without a word.
+func TestRetentionNamesBudgets(t *testing.T) {
+	needs.Time(t)
+	s := newCommandScript(t)
+	s.run(exitOK, "mkdir -p /h/d")
+	s.omits("policy set /h/d snapshot=90d", "budget")
+	s.run(exitOK, "policy set /h history=1GiB")
+	for _, retention := range []string{"365d", "30d+5", "0+5", "inherit"} {
+		s.run(exitOK, "policy set -q /h/d snapshot="+retention,
+			"/h/d: the budget of 1.0 GiB for the old versions below /h can shorten this retention")
+	}
+	s.omits("policy set /h/d snapshot=until-deleted", "budget")
+	s.omits("policy set /h/d snapshot=0", "budget")
+	s.omits("volume make /h/v snapshot=90d", "budget")
+	s.omits("policy set /h/v snapshot=365d", "budget")
+	s.markErased("/h")
+	s.omits("policy set /h history=none snapshot=90d", "budget")
+}
+
 // TestRestoreSetsNoBudget: the restore of a snapshot leaves budgets as they are, and says so.
 func TestRestoreSetsNoBudget(t *testing.T) {
 	needs.Time(t)

@@ -95,7 +95,7 @@ removes nothing.
 Two more tags bound the old versions below DIR. They need the cluster key.
 
   history=SIZE        a budget for deleted, replaced and unfinished files. It refuses no write:
-                      above it, they are erased before their retention ends, large ones first.
+                      above it, they are erased before their retention ends.
                       Setting or lowering it needs the same confirmation as a shorter retention
   stored=SIZE         a limit for those and the current files together. It erases nothing:
                       at the limit, writes fail until old versions expire
@@ -131,6 +131,11 @@ func policySetCommand(o *options) *cobra.Command {
 			return withDir(o, func(ctx context.Context, c *client.Client, dir client.Attr, _ []string) error {
 				if err := o.checkSpans(c, policies.Span); err != nil {
 					return err
+				}
+				if o.warnOfTimeLikeBudget(a[1:], policies) {
+					if err := o.checkErasingBudget(a[0], &dir, policies); err != nil {
+						return err
+					}
 				}
 				policies.Quota = limit.Over(dir.Policies.GetQuota())
 				err := o.setPolicy(ctx, c, a[0], &dir, policies, clear)
@@ -173,6 +178,9 @@ func (o *options) setPolicy(
 	setsRetention := changedTags(tags, clear)&client.TagSnapshot != 0
 	if err == nil && setsRetention && retentionLosses(p, was.Snapshot, is.Snapshot) == nil {
 		o.say("%s", retentionChange(p, was.Snapshot, is.Snapshot))
+	}
+	if err == nil && setsRetention && !dir.ID.IsAnchor() { // an anchor's budgets are above several paths
+		o.warnOfBudgets(ctx, c, p, dir.ID, is.Snapshot)
 	}
 	return err
 }

@@ -52,6 +52,7 @@ No limit or budget of the parent applies in a volume.
 			if err != nil {
 				return usageError{err}
 			}
+			o.warnOfTimeLikeBudget(a[1:], policies)
 			policies.Quota = limit.Over(nil)
 			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 				if err := o.checkSpans(c, policies.Span); err != nil {

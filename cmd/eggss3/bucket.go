@@ -8,6 +8,7 @@ import (
 	"os"
 	"text/tabwriter"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/versity/versitygw/s3err"
 
@@ -36,6 +37,8 @@ func bucketListCommand(s *settings) *cobra.Command {
 		Use: "list", Short: "list buckets, their owners and how long they keep versions", Args: args(cobra.NoArgs),
 		Long: `RETENTION is the snapshot policy of the bucket's directory: how long noncurrent versions stay.
 With until-deleted they stay until a client or a lifecycle rule deletes them.
+A budget for old versions (the policy history) can shorten any other retention. It is named on
+standard error, and in JSON as budget_bytes.
 
 ` + exitCodes,
 		RunE: withClient(s, func(ctx context.Context, c *client.Client, _ []string) error {
@@ -52,7 +55,14 @@ With until-deleted they stay until a client or a lifecycle rule deletes them.
 				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Name, cmp.Or(r.Owner, "-"), cmp.Or(r.Versioning, "-"),
 					r.Retention)
 			}
-			return w.Flush()
+			err = w.Flush()
+			for _, r := range rows {
+				if r.BudgetBytes != 0 {
+					fmt.Fprintf(display.Stderr, "%s: a budget of %s for old versions can shorten the retention\n",
+						r.Name, humanize.IBytes(uint64(r.BudgetBytes)))
+				}
+			}
+			return err
 		}),
 	}
 }

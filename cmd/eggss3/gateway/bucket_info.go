@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/cmd/eggss3/lifecycle"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/display"
 	"eggsfs/internal/model/retention"
 )
@@ -16,6 +17,8 @@ type BucketInfo struct {
 	Owner      string `json:"owner"`      // an access key; "": none
 	Versioning string `json:"versioning"` // Enabled, Suspended, or "" if it was never set
 	Retention  string `json:"retention"`  // the snapshot policy of its directory, as `eggs policy set` takes it
+	// BudgetBytes is the smallest budget for old versions that can shorten Retention; 0: none.
+	BudgetBytes int64 `json:"budget_bytes,omitempty"`
 }
 
 // DescribeBuckets lists all buckets by name.
@@ -34,9 +37,29 @@ func DescribeBuckets(ctx context.Context, g *Gateway) ([]BucketInfo, error) {
 		if err != nil {
 			return nil, g.fail(err)
 		}
-		all = append(all, BucketInfo{b.Name, b.owner, string(s.versioningNow()), retentionText(p.Snapshot)})
+		budget, err := g.budgetOver(ctx, b.Target, p.Snapshot)
+		if err != nil {
+			return nil, g.fail(err)
+		}
+		all = append(all, BucketInfo{b.Name, b.owner, string(s.versioningNow()), retentionText(p.Snapshot), budget})
 	}
 	return all, nil
+}
+
+// budgetOver returns the smallest budget that can shorten the retention p of a directory, or 0.
+func (g *Gateway) budgetOver(ctx context.Context, dir eggs.InodeID, p eggs.SnapshotPolicy) (int64, error) {
+	if !retention.BudgetCanShorten(p) {
+		return 0, nil
+	}
+	budgets, err := private.MaintenanceOf(g.c).Budgets(ctx, dir)
+	var smallest int64
+	for _, b := range budgets {
+		isFirst := smallest == 0
+		if b.MaxBytes != 0 && (isFirst || b.MaxBytes < smallest) {
+			smallest = b.MaxBytes
+		}
+	}
+	return smallest, err
 }
 
 func retentionText(p eggs.SnapshotPolicy) string {

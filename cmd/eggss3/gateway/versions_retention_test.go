@@ -17,6 +17,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/history"
+	"eggsfs/internal/model/retention"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -125,7 +126,7 @@ func TestRetentionOfBuckets(t *testing.T) {
 		prepare(s)
 		s.enableVersioning()
 		all, err := DescribeBuckets(bg, s.Gateway)
-		if err != nil || !slices.Equal(all, []BucketInfo{{"bkt", "", "Enabled", want}}) {
+		if err != nil || !slices.Equal(all, []BucketInfo{{"bkt", "", "Enabled", want, 0}}) {
 			t.Errorf("%v, %v; want the retention %s", all, err, want)
 		}
 		var log strings.Builder
@@ -135,6 +136,29 @@ func TestRetentionOfBuckets(t *testing.T) {
 			t.Errorf("%s: the log has %q", want, log.String())
 		}
 	}
+}
+
+// TestBudgetOfBucket: the list of buckets promised a retention of 7d, while a budget erased versions earlier.
+func TestBudgetOfBucket(t *testing.T) {
+	s := newStore(t)
+	expect := func(dir eggs.InodeID, set *wire.Policies, want int64) {
+		t.Helper()
+		require.NoError(t, s.w.operator().SetPolicy(bg, dir, set, 0))
+		all, err := DescribeBuckets(bg, s.Gateway)
+		if err != nil || len(all) != 1 || all[0].BudgetBytes != want {
+			t.Errorf("after setting %v: %v, %v; want a budget of %d", set, all, err, want)
+		}
+	}
+	budget := func(bytes uint64) *wire.Policies {
+		return &wire.Policies{History: &wire.HistoryPolicy{MaxBytes: bytes}}
+	}
+	bucket, err := s.c.Stat(bg, s.bucket)
+	require.NoError(t, err)
+	expect(s.bucket, retention.Tags(eggs.SnapshotPolicy{KeepFor: 7 * lifecycle.Day}), 0)
+	expect(bucket.Owner, budget(2<<30), 2<<30)
+	expect(s.bucket, budget(3<<30), 2<<30)
+	expect(s.bucket, budget(1<<30), 1<<30)
+	expect(s.bucket, retention.Tags(retention.UntilDeleted), 0)
 }
 
 // TestUntilDeletedBeforeUpgrade: older nodes keep the versions too, but a rule would have no effect.

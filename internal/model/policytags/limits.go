@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"eggsfs/internal/settings/units"
 	"eggsfs/wire"
@@ -32,6 +33,26 @@ func parseLimit(tag, value string) (n uint64, err error) {
 		return 0, fmt.Errorf("policy: %s: %q is no limit; %s=none lifts it%s", tag, value, tag, also)
 	}
 	return n, nil
+}
+
+// smallestBareBudget is the least budget without a unit that nobody means as a number of days or versions, in bytes.
+const smallestBareBudget = 1 << 20
+
+// TimeLikeBudget returns the value of history in a list of tags if it was probably meant as a time, such as 30 or 6m.
+// Otherwise it returns "". Parse reads such a value as a size all the same.
+func TimeLikeBudget(list []string) string {
+	var value string
+	for _, s := range list {
+		if name, v, _ := strings.Cut(s, "="); name == "history" {
+			value = strings.TrimSpace(v) // the last one applies
+		}
+	}
+	size, err := units.ParseSize(value)
+	isSmallAndBare := size < smallestBareBudget && strings.Trim(value, "0123456789.,_") == ""
+	if err == nil && (isSmallAndBare || strings.HasSuffix(value, "m")) {
+		return value
+	}
+	return ""
 }
 
 // parse reads the value of quota=SIZE or files=NUMBER.

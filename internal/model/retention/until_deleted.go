@@ -22,6 +22,11 @@ const DeletableAfter = 24 * time.Hour
 // IsDeletable reports whether UntilDeleted lets clients delete a version that was replaced or removed at ended.
 func IsDeletable(ended, now eggs.Time) bool { return now-ended >= eggs.Time(DeletableAfter) }
 
+// BudgetCanShorten reports whether a snapshot policy retains anything that a budget for old versions may erase.
+func BudgetCanShorten(p eggs.SnapshotPolicy) bool {
+	return p != UntilDeleted && p != eggs.SnapshotPolicy{}
+}
+
 // Tags returns the tags that set a snapshot policy.
 func Tags(p eggs.SnapshotPolicy) *wire.Policies {
 	return &wire.Policies{Snapshot: &wire.SnapshotPolicy{KeepForNs: int64(p.KeepFor), KeepVersions: p.KeepVersions}}
