@@ -15,6 +15,11 @@ import (
 // isFreeLink reports whether an edge is a removed link that counts nothing.
 func isFreeLink(e *wire.SnapshotEdge) bool { return e.Anchor != 0 && e.Retained == 0 }
 
+// withoutFreeLinks removes the free links, which go with their content, and in no order of their own.
+func withoutFreeLinks(versions []erasable) []erasable {
+	return slices.DeleteFunc(versions, func(v erasable) bool { return isFreeLink(v.edge) })
+}
+
 // eraseAnchor precedes the erase of an edge. If that was a file's last name, it erases the file's versions, to which
 // nothing would lead afterwards.
 func (p *budgetPass) eraseAnchor(ctx context.Context, d *budgetDir, e *wire.SnapshotEdge) error {
