@@ -117,6 +117,8 @@ type Entry struct {
 	// Anchor is set if the name is a hard link. Target then identifies this one name, and Attr.ID the file's current
 	// version. Conditions on a name, such as that of Unlink, take Target.
 	Anchor eggs.InodeID
+	// Erased is set in the listing of a past time if the file's content is gone. It has no Attr then.
+	Erased bool
 	locked bool // by a transaction of the coordinator
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/history"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/errkind"
 )
@@ -22,7 +23,11 @@ func (t *versionTree) Resolve(ctx context.Context, path string, at eggs.Time) (s
 	if at != 0 {
 		in = &timeView{readOnlyView{t.c}, at}
 	}
-	return resolvePath(ctx, in, t.c.root, path)
+	resolved, err := resolvePath(ctx, in, t.c.root, path)
+	if errors.Is(err, history.ErrErased) { // to a restore it is a version that is not kept
+		err = &eggs.Error{Kind: eggs.NotExist, Err: history.ErrErased}
+	}
+	return resolved, err
 }
 
 func (t *versionTree) Existing(ctx context.Context, path string) (undelete.Dir, error) {

@@ -35,7 +35,10 @@ type Version struct {
 	// Actor is who deleted, moved or replaced it. It is nil if that is not recorded, or if the client has a restricted
 	// key and the actor has used another one. Only its key is verified.
 	Actor *wire.Actor
+	// Erased means that its content has gone before the end of its retention, as under a budget. It has no Attr.
+	Erased bool
 
+	size       int64     // of an erased version
 	changed    bool      // a change of the file has replaced it
 	interim    bool      // as in wire.SnapshotEdge
 	beforeGap  bool      // the version that has replaced it has been erased
@@ -47,6 +50,9 @@ type Version struct {
 // Unfinished reports whether the version is a file that never had the name: its program was killed, its mount ended, or
 // its publish was refused.
 func (v Version) Unfinished() bool {
+	if v.Erased {
+		return v.To == v.From+1 // only such a file has its name for a nanosecond
+	}
 	return v.To != 0 && (v.Owned || v.Shared) && v.Attr != nil && v.Attr.Unfinished
 }
 
@@ -308,7 +314,7 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 		v := Version{
 			Name: e.Name, Target: eggs.InodeID(e.Target), From: eggs.Time(e.Time), Owned: e.Owned, changed: e.Thin,
 			ObjectLock: e.ObjectLock.AsObjectLock(), Anchor: eggs.InodeID(e.Anchor), renamedTo: e.RenamedTo,
-			Actor: e.Actor, interim: e.Interim,
+			Actor: e.Actor, interim: e.Interim, Erased: e.Hidden, size: int64(e.Size),
 		}
 		if !e.Current && i+1 < len(edges) && edges[i+1].Name == e.Name {
 			v.To, v.beforeGap = eggs.Time(edges[i+1].Time), edges[i+1].Hidden
@@ -323,7 +329,7 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 	}
 	for i := range all {
 		a, v := &attrs[i], &all[i]
-		if a.ID == 0 || a.Transient {
+		if a.ID == 0 || a.Transient || v.Erased {
 			continue
 		}
 		v.Attr = a

@@ -247,7 +247,7 @@ func (f *fileSystem) readDir(
 	defer done()
 	encode := func(e vfs.DirEntry) bool {
 		mode := vfs.FileType(e.Node, e.Attr)
-		if e.Attr == nil && mode == syscall.S_IFREG {
+		if e.Attr == nil && mode == syscall.S_IFREG && f.config.At == 0 { // in a past time it is erased
 			mode = 0 // DT_UNKNOWN: it may be a special file
 		}
 		return add(gofuse.DirEntry{Name: e.Name, Ino: nodes.Ino(e.Node), Mode: mode, Off: e.Offset})

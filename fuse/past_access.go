@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"context"
+	"errors"
 	"math"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/history"
 	"eggsfs/internal/client/past"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/mount/procfs"
@@ -41,7 +43,8 @@ func (f *fileSystem) checkPastLookup(
 	ctx context.Context, in *gofuse.InHeader, name string, found *client.Attr, failed error,
 ) (limit time.Duration, err error) {
 	at := f.pastDir(in.NodeId)
-	if at.At == 0 || failed != nil && eggs.KindOf(failed) != eggs.NotExist {
+	isAbsent := eggs.KindOf(failed) == eggs.NotExist || errors.Is(failed, history.ErrErased)
+	if at.At == 0 || failed != nil && !isAbsent {
 		return math.MaxInt64, failed
 	}
 	at.Name = name

@@ -128,6 +128,7 @@ func TestUsersWithoutKey(t *testing.T) {
 		{"names", oddNames},
 		{"stored", checkpointsFillHome},
 		{"budget", budgetWithoutKey},
+		{"erased", erasedWithoutKey},
 		{"page", publicPage},
 		{"option", noUserPolicy},
 		{"outage", statusInOutage},

@@ -54,3 +54,24 @@ func budgetDuringUpgrade(t *testing.T, r release) {
 	sh(t, "install %s/eggs %s/eggs", r.bin, now.top)
 	now.ok(owner, "eggs df; eggs policy get .; eggs undelete --as before replaced; cat before", "\n1\n$")
 }
+
+// erasedAfterUpgrade: the programs of the release work beside an erased version, and none shows it as a file. The new
+// command names it also through a mount of the release.
+func erasedAfterUpgrade(t *testing.T, r release) {
+	needs.Programs(t, "setpriv")
+	c := startOf(t, r.bin, 1, "--reserve", "1MiB")
+	old := loginOf(t, c, r.bin).home(t, "/home", "files=changeable")
+	upgradeNode(t, c, c.Node(0))
+	waitProtocol(t, c, int(wire.MaxVersion))
+	at := old.eraseBig()
+	released := r.bin + "/eggs " + strings.Join(c.ClientFlags(), " ")
+	sh(t, "%s snapshots /home/results | grep '^elsewhere .*big$'", released)
+	sh(t, `test "$(%s ls --at %s /home/results)" = note`, released, at)
+	sh(t, "%[1]s gc && %[1]s fsck", released)
+	old.ok(owner, "ls .snapshot/"+at+"/results", "^note\n$")
+	old.ok(owner, "eggs undelete -n -r results || echo $?", "(?s)results/big: .*\n6\n$")
+
+	now := loginOf(t, c, binaries).home(t, "/home")
+	sh(t, "install %s/eggs %s/eggs", r.bin, now.top)
+	now.ok(owner, "eggs undelete -r results || echo $?; ls results", "(?s)results/big: .*\n6\nnote\n$")
+}

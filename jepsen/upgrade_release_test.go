@@ -38,7 +38,8 @@ type release struct {
 // the feature: see linksDuringUpgrade, volumesDuringUpgrade and snapshotsDuringUpgrade. A release with these features
 // uses them before and during an upgrade: see featuresDuringUpgrade. If its timer retires disks, it also retires one:
 // see disksDuringUpgrade. If it serves users without a key, they have accidents on it: see undeleteAfterUpgrade.
-// If it has the limit stored but no budgets, a home gets one: see budgetDuringUpgrade.
+// If it has the limit stored but no budgets, a home gets one: see budgetDuringUpgrade. If it has budgets but keeps no
+// erased versions, it meets one: see erasedAfterUpgrade.
 //
 // It starts from each release in turn. If EGGS_UPGRADE_FROM names a release, no other is built or mounted.
 func TestUpgradeFromRelease(t *testing.T) {
@@ -62,6 +63,9 @@ func TestUpgradeFromRelease(t *testing.T) {
 		}
 		if r.protocol >= wire.RetainedVersion && r.protocol < wire.BudgetVersion {
 			part("budget-", budgetDuringUpgrade)
+		}
+		if r.protocol >= wire.BudgetVersion && r.protocol < wire.ErasedVersion {
+			part("erased-", erasedAfterUpgrade)
 		}
 		if r.protocol >= wire.MirrorsVersion {
 			part("features-", featuresDuringUpgrade)

@@ -48,36 +48,37 @@ func (a *apply) uncountVersion(p *dirEntry, t eggs.Time) {
 		return
 	}
 	p.rec.Retained -= min(s.Retained, p.rec.Retained)
-	switch before, at := a.neighbour(p, t, true); {
+	switch before, at := a.beyondErased(p, t, true); {
 	case before.GetOwned():
 		a.recountLater(snapshotKey(p.dir, p.hash, p.name, at))
-	case before.GetHidden():
+	case before.isHiddenMarker():
 		a.recountBefore(p.dir, p.name, at)
 	}
 }
 
 // recountBefore has the version counted again that precedes a time, or the deletion marker before that time.
 func (a *apply) recountBefore(dir eggs.InodeID, name string, t eggs.Time) {
-	hash := eggs.NameHash(name)
-	s, at, _ := firstEdge(a.tx, snapshotPrefix(dir, hash, name), snapshotKey(dir, hash, name, t), true)
+	p := &dirEntry{dir: dir, name: name, hash: eggs.NameHash(name)}
+	s, at := a.beyondErased(p, t, true)
 	if s != nil && s.Target == 0 {
-		s, at, _ = firstEdge(a.tx, snapshotPrefix(dir, hash, name), snapshotKey(dir, hash, name, at), true)
+		s, at = a.beyondErased(p, at, true)
 	}
 	if s.GetOwned() {
-		a.recountLater(snapshotKey(dir, hash, name, at))
+		a.recountLater(snapshotKey(dir, p.hash, name, at))
 	}
 }
 
-// nextVersion returns the target that a name got after its snapshot edge of time t, or 0. It passes one marker.
-func (a *apply) nextVersion(p *dirEntry, t eggs.Time) eggs.InodeID {
-	next, at := a.neighbour(p, t+1, false)
+// nextVersion returns the target that a name got after its snapshot edge of time t, or 0. It passes one marker, and
+// erased versions. found is false if those are too many.
+func (a *apply) nextVersion(p *dirEntry, t eggs.Time) (_ eggs.InodeID, found bool) {
+	next, at := a.beyondErased(p, t+1, false)
 	if next != nil && next.Target == 0 {
-		next, _ = a.neighbour(p, at+1, false)
+		next, _ = a.beyondErased(p, at+1, false)
 	}
 	if next != nil {
-		return eggs.InodeID(next.Target)
+		return eggs.InodeID(next.Target), !next.isErased()
 	}
-	return eggs.InodeID(a.edge(p).GetTarget())
+	return eggs.InodeID(a.edge(p).GetTarget()), true
 }
 
 // recount updates what a snapshot edge counts, and returns how many extents it has read. If only another shard can
@@ -89,13 +90,16 @@ func (a *apply) recount(key []byte, compared *wire.VersionPair) (extents int) {
 	}
 	dir, hash, name, t := splitSnapshotKey(key)
 	p := dirEntry{dir: dir, rec: a.dirs.getInAnyVolume(a.tx, dir), name: string(name), hash: hash}
-	file, next := eggs.InodeID(s.Target), a.nextVersion(&p, t)
+	file := eggs.InodeID(s.Target)
+	next, found := a.nextVersion(&p, t)
 	var shared uint64
 	switch {
 	case !s.Owned, dir.IsAnchor() && next == 0: // another edge counts it: a later one, or that of the last link
 		shared = s.Size
 	case s.Outlived, a.knowsBudgets() && awaitsDrop(a.tx, s): // a link counts once it is known to be the last name
 		shared = s.Size
+	case !found:
+		return 0
 	case next.Kind() != eggs.KindFile || next.Shard() != file.Shard():
 	case file.Shard() == a.m.shard:
 		record := func(id eggs.InodeID) *FileRecord { return a.files.getInAnyVolume(a.tx, id) }

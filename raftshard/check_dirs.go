@@ -203,15 +203,17 @@ func (c *checker) snapshot(d *checkedDir, k, v []byte, prev *lastSnapshot) {
 	switch {
 	case marker && s.Owned:
 		c.fault(5, "%v %q at %d: a deletion marker that is owned", dir, name, t)
-	case s.Hidden && (!marker || prev.prefix == prefix && prev.marker):
-		c.fault(5, "%v %q at %d: a hidden edge is no deletion marker, or follows another", dir, name, t)
+	case s.isHiddenMarker() && prev.prefix == prefix && prev.marker:
+		c.fault(5, "%v %q at %d: a hidden marker follows another marker", dir, name, t)
+	case s.isErased() && (s.Owned || eggs.InodeID(s.Target).IsDir()):
+		c.fault(5, "%v %q at %d: an erased version is owned, or is a directory", dir, name, t)
 	case s.ObjectLock != nil && (!s.Owned || s.Thin):
 		c.fault(5, "%v %q at %d: a past edge has an object lock, and is thin or not owned", dir, name, t)
 	case s.Owned && eggs.InodeID(s.Target).IsDir():
 		c.fault(5, "%v %q at %d: a past edge owns a directory", dir, name, t)
 	case s.Retained > s.Size*bit(s.Owned):
 		c.fault(46, "%v %q at %d: a past edge counts %d bytes, more than it owns", dir, name, t, s.Retained)
-	case s.Thin && !s.Owned:
+	case s.Thin && !s.Owned && !s.isErased():
 		c.fault(5, "%v %q at %d: a past edge is thin and not owned", dir, name, t)
 	}
 	prev.prefix, prev.marker = prefix, marker

@@ -45,35 +45,27 @@ func attrAt(r statestore.Reader, id eggs.InodeID, at int64) *wire.Attr {
 	return attrOf(r, id)
 }
 
-// resolveLinks replaces the links in the answer to a query of a past time by the versions of that time, and omits those
-// that are collected. Released clients open the target of such an entry, so the leader has to do that, although the
-// versions may be in other shards.
+// resolveLinks replaces the links in the answer to a query of a past time by the versions of that time. Released
+// clients open the target of such an entry, so the leader has to do that, although the versions may be in other shards.
 func (s *Shard) resolveLinks(ctx context.Context, q *wire.ShardQuery, answer *wire.ShardAnswer) error {
 	if queriedEpoch(q) != 0 {
 		return nil
 	}
 	if v, e := q.GetLookup(), answer.GetLookup(); v.GetAt() != 0 && e.GetAnchor() != 0 {
-		kept, err := s.resolveEntries(ctx, []*wire.Entry{e}, v.At, true)
-		if err == nil && len(kept) == 0 {
-			gone := &eggs.Error{Op: queryOp, Kind: eggs.NotExist, Inode: eggs.InodeID(v.Dir), Name: v.Name}
-			answer.Answer, answer.Error = nil, wire.ErrorOf(gone)
-		}
-		return err
+		return s.resolveEntries(ctx, []*wire.Entry{e}, v.At, true)
 	}
 	v, page := q.GetReadDir(), answer.GetReadDir()
 	if v.GetAt() == 0 || page == nil {
 		return nil
 	}
-	var err error
-	page.Entries, err = s.resolveEntries(ctx, page.Entries, v.At, v.Attrs)
-	return err
+	return s.resolveEntries(ctx, page.Entries, v.At, v.Attrs)
 }
 
 // linksPerStat bounds the links that one query resolves. With the largest attributes its answer stays below the limit.
 const linksPerStat = 512
 
-// resolveEntries is resolveLinks for some entries. It returns those that remain.
-func (s *Shard) resolveEntries(ctx context.Context, all []*wire.Entry, at int64, attrs bool) ([]*wire.Entry, error) {
+// resolveEntries is resolveLinks for some entries.
+func (s *Shard) resolveEntries(ctx context.Context, all []*wire.Entry, at int64, attrs bool) error {
 	byShard := map[eggs.ShardID][]*wire.Entry{}
 	for _, e := range all {
 		if e.Anchor != 0 {
@@ -82,7 +74,7 @@ func (s *Shard) resolveEntries(ctx context.Context, all []*wire.Entry, at int64,
 		}
 	}
 	if len(byShard) == 0 {
-		return all, nil
+		return nil
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	for shard, links := range byShard {
@@ -91,7 +83,7 @@ func (s *Shard) resolveEntries(ctx context.Context, all []*wire.Entry, at int64,
 		}
 	}
 	if err := g.Wait(); err != nil { // never NotLeader, which would be about another shard
-		return nil, &eggs.Error{Op: queryOp, Kind: eggs.Unavailable, Err: err}
+		return &eggs.Error{Op: queryOp, Kind: eggs.Unavailable, Err: err}
 	}
 	size := 0
 	for _, e := range all {
@@ -99,10 +91,11 @@ func (s *Shard) resolveEntries(ctx context.Context, all []*wire.Entry, at int64,
 			e.Attr = nil
 		}
 	}
-	return slices.DeleteFunc(all, func(e *wire.Entry) bool { return e.Target == 0 }), nil
+	return nil
 }
 
-// resolveIn resolves links whose anchors are in one shard. An entry whose version is collected gets the target 0.
+// resolveIn resolves links whose anchors are in one shard. An entry whose version is collected gets a target
+// that no inode has, and so looks like that of any collected file.
 func (s *Shard) resolveIn(ctx context.Context, shard eggs.ShardID, links []*wire.Entry, at int64) error {
 	stat := &wire.Stat{At: at}
 	for _, e := range links {
@@ -124,9 +117,10 @@ func (s *Shard) resolveIn(ctx context.Context, shard eggs.ShardID, links []*wire
 		return eggs.E(queryOp, eggs.Corrupt, "the answer about hard links has another length")
 	}
 	for i, e := range links {
+		kind := eggs.InodeID(e.Target).Kind()
 		e.Target, e.Attr, e.Anchor, e.Past = found[i].GetId(), found[i], 0, false
-		if found[i].GetTransient() {
-			e.Target = 0
+		if e.Target == 0 || found[i].GetTransient() {
+			e.Target, e.Attr, e.Past = uint64(eggs.MakeInodeID(kind, 0)), nil, true
 		}
 	}
 	return nil

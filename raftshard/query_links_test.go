@@ -76,7 +76,10 @@ func TestLinksAtPastTimes(t *testing.T) {
 			home.wantFile(b.Id, "[second]", 0)
 
 			home.collect(a.Anchor, firstEdge)
-			x.wantAt("b", atFirst, 0)
+			gone := x.lookupIn(x.dir, "b", atFirst) // released clients omit it, since no inode has its target
+			if !gone.GetPast() || gone.Attr != nil || eggs.InodeID(gone.Target).Number() != 0 {
+				t.Errorf("a link whose version is collected is %v", gone)
+			}
 			x.want(succeeds, undeleteVerb(x.dir, was, "c"))
 			if got := x.stat(x.dir).Usage.Bytes; x != home && got != uint64(len("second")) {
 				t.Errorf("the restored link counts %d bytes", got)

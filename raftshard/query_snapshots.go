@@ -117,11 +117,14 @@ func snapshotEdgeOf(k, v []byte, withActor bool) *wire.SnapshotEdge {
 	if !withActor {
 		s.Actor = nil
 	}
+	if !s.isErased() {
+		s.Size = 0 // see fillRetained
+	}
 	_, _, name, time := splitSnapshotKey(k)
 	return &wire.SnapshotEdge{
 		Name: string(name), Target: s.Target, Time: int64(time), Owned: s.Owned, Thin: s.Thin,
 		Origin: s.Origin, ObjectLock: s.ObjectLock.wire(), Hidden: s.Hidden, Anchor: s.Anchor,
-		Presences: wirePresences(s.Presences), RenamedTo: s.RenamedTo, Actor: s.actor(), Interim: s.Interim,
+		Presences: wirePresences(s.Presences), RenamedTo: s.RenamedTo, Actor: s.actor(), Interim: s.Interim, Size: s.Size,
 	}
 }
 

@@ -153,7 +153,7 @@ func (a *apply) restoreLatest(v *wire.DeleteVersion, deleted *EdgeRecord) error 
 // hide replaces a snapshot edge by a hidden marker. Such a marker is only kept where it ends the edge of a file or
 // directory.
 func (a *apply) hide(p *dirEntry, t eggs.Time) {
-	if next, at := a.neighbour(p, t+1, false); next.GetHidden() {
+	if next, at := a.neighbour(p, t+1, false); next.isHiddenMarker() {
 		a.dropSnapshot(p, at)
 	}
 	if before, _ := a.neighbour(p, t, true); before.GetTarget() == 0 {

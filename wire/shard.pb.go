@@ -7136,7 +7136,7 @@ type RemoveSnapshotEdge struct {
 	Removed   int64                  `protobuf:"varint,6,opt,name=removed,proto3" json:"removed,omitempty"`    // the directory's ctime; 0: any
 	Clearance *Clearance             `protobuf:"bytes,7,opt,name=clearance,proto3" json:"clearance,omitempty"` // since version 16
 	// A hidden marker takes its place, if the version before it would otherwise seem to have lasted longer. Since
-	// version 29.
+	// version 29. Since version 30 an owned edge instead loses only its file: see SnapshotEdge.hidden.
 	LeaveMarker   bool `protobuf:"varint,8,opt,name=leave_marker,json=leaveMarker,proto3" json:"leave_marker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12476,8 +12476,10 @@ type SnapshotEdge struct {
 	// Since version 11.
 	Origin     int64       `protobuf:"varint,7,opt,name=origin,proto3" json:"origin,omitempty"` // as in Entry
 	ObjectLock *ObjectLock `protobuf:"bytes,8,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
-	Hidden     bool        `protobuf:"varint,9,opt,name=hidden,proto3" json:"hidden,omitempty"`   // a marker that only ends the edge before it, in place of one that was removed
-	Anchor     uint64      `protobuf:"fixed64,10,opt,name=anchor,proto3" json:"anchor,omitempty"` // the name was a hard link, and target is its stub. Since version 14
+	// Without a target: a marker that only ends the edge before it, in place of one that was removed.
+	// With a target, since version 30: an erased version. It is not owned, and its file is gone.
+	Hidden bool   `protobuf:"varint,9,opt,name=hidden,proto3" json:"hidden,omitempty"`
+	Anchor uint64 `protobuf:"fixed64,10,opt,name=anchor,proto3" json:"anchor,omitempty"` // the name was a hard link, and target is its stub. Since version 14
 	// Those of the edge, and if it owns a file, those of the file's earlier edges. Since version 16.
 	Presences []*Presence `protobuf:"bytes,11,rep,name=presences,proto3" json:"presences,omitempty"`
 	RenamedTo string      `protobuf:"bytes,12,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // the name in this directory to which a rename took the target. Since version 19
@@ -12486,7 +12488,7 @@ type SnapshotEdge struct {
 	// Since version 29.
 	Retained      uint64 `protobuf:"varint,15,opt,name=retained,proto3" json:"retained,omitempty"`     // the bytes with which it counts in Usage.retained
 	Checkpoint    bool   `protobuf:"varint,16,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // it is the unfinished version from which a silent mount may continue its file
-	Size          uint64 `protobuf:"varint,17,opt,name=size,proto3" json:"size,omitempty"`             // of its file
+	Size          uint64 `protobuf:"varint,17,opt,name=size,proto3" json:"size,omitempty"`             // of its file; an erased version always has it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

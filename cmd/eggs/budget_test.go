@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -59,7 +60,6 @@ func TestBudgetIsShown(t *testing.T) {
 
 	dir := s.attr("/h/a/d").ID
 	s.putAndRemove(dir, "early", 1)
-	s.omits("undelete -n /h/a/d/early", "complete")
 	since := s.markErased("/h")
 	s.putAndRemove(dir, "late", 1)
 	for _, command := range []string{"df", "policy get", "snapshots"} {
@@ -67,10 +67,9 @@ func TestBudgetIsShown(t *testing.T) {
 		s.run(exitOK, command+" /h/a/d -o json", `"complete_since": "`, `_bytes": 1048576`)
 	}
 	warning := "the history is complete only since " + since
-	s.omits("undelete -n /h/a/d/late", "complete")
-	s.run(exitOK, "undelete -n -q /h/a/d/early", warning)
-	s.run(exitOK, "undelete -n -o json /h/a/d/early", warning)
-	s.run(exitNotFound, "undelete /h/a/d/none/f", warning)
+	s.omits("undelete -n /h/a/d/early", "complete")
+	s.run(exitNotFound, "undelete -q /h/a/d/none/f", warning)
+	s.run(exitNotFound, "undelete -o json /h/a/d/none/f", warning)
 	s.run(exitNotFound, "undelete --at 2001-01-01T00:00:00Z /h/a/d/late", warning)
 
 	s.run(exitOK, "volume make /h/v history=2MiB")
@@ -81,8 +80,51 @@ func TestBudgetIsShown(t *testing.T) {
 	s.run(exitOK, "df /h", "the budget of /h was removed; complete since "+since)
 	since = s.markErased("/h/a")
 	s.run(exitOK, "rm -r /h/a")
-	s.run(exitOK, "undelete -n /h/a/d/late", "the history is complete only since "+since)
+	s.run(exitNotFound, "undelete -n /h/a/d/none", "the history is complete only since "+since)
 	s.run(exitOK, "snapshots /h/a/d", "below /h/a; complete since "+since)
+}
+
+// TestErasedFileIsNamed: a copy of a past time once lacked it, and exited with 0.
+func TestErasedFileIsNamed(t *testing.T) {
+	needs.Time(t)
+	s := newCommandScript(t)
+	s.run(exitOK, "mkdir -p /h/d")
+	dir := s.attr("/h/d").ID
+	memcluster.Put(s, s.c, dir, "note", 1)
+	memcluster.Put(s, s.c, dir, "big", 5000)
+	at := "--at " + exactTime(s.attr("/h/d").Ctime)
+	s.run(exitOK, "rm -r /h/d")
+	memcluster.Erase(t, s.c, dir, "big")
+
+	const cause = "its content has been erased"
+	local := t.TempDir()
+	s.run(exitOK, "snapshots /h/d", "erased 4.9 KiB")
+	s.run(exitOK, "snapshots --who /h/d/big -o json", `"state": "erased"`, `"program": "`)
+	s.run(exitOK, "ls -l "+at+" /h/d", "erased ? ? big")
+	s.run(exitOK, "ls -o json "+at+" /h/d", `"size": -1`, `"erased": true`)
+	s.run(exitPartly, "find "+at+" /h/d -size +0c", "/h/d/note", "/h/d/big", cause)
+	s.run(exitFailure, "cat "+at+" /h/d/big", cause)
+	s.run(exitPartly, "get -r "+at+" /h/d "+local, "/h/d/big", cause)
+	s.run(exitPartly, "cp -r "+at+" /h/d /copy", "/h/d/big", cause)
+	s.run(exitNotFound, "undelete /h/d/big", cause)
+	s.run(exitPartly, "undelete -r /h/d", "/h/d/big", cause)
+	for _, p := range []string{"/copy", "/h/d"} {
+		s.run(exitOK, "ls "+p, "note")
+		s.omits("ls "+p, "big")
+	}
+	if got, err := os.ReadDir(local + "/d"); err != nil || len(got) != 1 || got[0].Name() != "note" {
+		t.Errorf("get has copied %v: %v", got, err)
+	}
+	s.run(exitOK, "fsck")
+}
+
+// TestSnapshotsOfDirectory: it once said that nothing was deleted in a tree of which it had read only the top.
+func TestSnapshotsOfDirectory(t *testing.T) {
+	s := newCommandScript(t)
+	s.run(exitOK, "mkdir -p /p/d")
+	s.putAndRemove(s.attr("/p/d").ID, "f", 1)
+	s.run(exitOK, "snapshots /p", "directly there", "subdirectories were not read", "-r --dry-run /p")
+	s.omits("snapshots /p/d/f", "subdirectories")
 }
 
 // TestBudgetIsALoss: a new or lower budget is reported like a shorter retention, and so is a limit that is exceeded.

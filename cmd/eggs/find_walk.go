@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/history"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/treewalk"
 )
@@ -106,7 +107,12 @@ func (f *finder) walk(ctx context.Context, roots iter.Seq[treewalk.Dir]) {
 	w := treewalk.Parallel{Workers: findAtOnce, PageSize: findPage, Attrs: f.tests.attrs() || f.out.json}
 	w.Visit = func(dir treewalk.Dir, page []client.Entry) ([]client.Entry, error) {
 		f.failed.Add(ctx, nil)
-		// An entry without attributes was removed meanwhile.
+		for _, e := range page {
+			if e.Erased && w.Attrs {
+				f.failed.Add(ctx, errorAt(fspath.Join(dir.Path, e.Name), &eggs.Error{Kind: eggs.IO, Err: history.ErrErased}))
+			}
+		}
+		// Any other entry without attributes was removed meanwhile.
 		page = slices.DeleteFunc(page, func(e client.Entry) bool { return w.Attrs && e.Attr == nil })
 		all, depth := make([]place, len(page)), depthFlag(dir.Depth+1)
 		for i, e := range page {

@@ -34,7 +34,8 @@ type item struct {
 	Target  []byte    `json:"symlink_base64,omitempty"` // the exact target, if it is not UTF-8
 	Shard   int       `json:"shard"`
 	Owner   string    `json:"owner,omitempty"`
-	Links   uint64    `json:"links,omitempty"` // st_nlink; absent for a directory if it is unknown
+	Links   uint64    `json:"links,omitempty"`  // st_nlink; absent for a directory if it is unknown
+	Erased  bool      `json:"erased,omitempty"` // only its name and kind are known, and its size is -1
 
 	// Only in the output of stat.
 	Ino    uint64 `json:"inode,omitempty"`  // st_ino on mounts
@@ -187,7 +188,11 @@ func (l *lister) renderEntry(dir string, e client.Entry) string {
 	if l.recursive && l.o.json() {
 		e.Name = fspath.Join(dir, e.Name)
 	}
-	return l.render(itemOf(e.Name, *cmp.Or(e.Attr, &client.Attr{ID: e.Target})))
+	i := itemOf(e.Name, *cmp.Or(e.Attr, &client.Attr{ID: e.Target}))
+	if e.Erased {
+		i.Erased, i.Size, i.Mode = true, -1, ""
+	}
+	return l.render(i)
 }
 
 func (l *lister) render(i item) string {
@@ -198,6 +203,9 @@ func (l *lister) render(i item) string {
 	name := printed(i.Name)
 	if !l.long {
 		return name
+	}
+	if i.Erased {
+		return "??????????\t?\t?\terased\t? ?\t" + name
 	}
 	if i.Symlink != "" {
 		name += " -> " + printed(i.Symlink)

@@ -83,6 +83,9 @@ func TestListedVersionsUnderSnapshot(t *testing.T) {
 		{"versioned", "Enabled a snapshot b c purge", "a c"},
 		{"versioned, deleted", "Enabled a snapshot b delete purge", "a -"},
 		{"a null version that was not replaced", "a snapshot Enabled b c purge", "a c"},
+		{"replaced by one that a budget has erased", "a snapshot b Enabled c erase", "c"},
+		{"versioned, erased", "Enabled a snapshot b c erase", "a c"},
+		{"versioned, deleted and erased", "Enabled a snapshot b delete erase", "a -"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			s := newStore(t)
@@ -96,6 +99,8 @@ func TestListedVersionsUnderSnapshot(t *testing.T) {
 					}
 				case "purge":
 					s.w.purge(t)
+				case "erase":
+					memcluster.Erase(t, s.w.operator(), s.bucket, "key")
 				case "delete":
 					s.mustDelete("key", "")
 				case "delete-null":

@@ -92,7 +92,7 @@ func follow(edges []*wire.SnapshotEdge) (t trail) {
 		}
 		next := edges[i+1]
 		becameLink := e.RenamedTo == "" && e.Anchor == 0 && next.Anchor != 0
-		if !e.Owned && !becameLink {
+		if !e.Owned && !e.Hidden && !becameLink { // an erased version has not moved
 			t.renamedTo, t.renamedAt, t.lost = e.RenamedTo, eggs.Time(next.Time), e.RenamedTo == ""
 			break
 		}

@@ -44,7 +44,7 @@ func (p *budgetPass) eraseFreeLinks(ctx context.Context, d *budgetDir, versions 
 		if err != nil && eggs.KindOf(err) != eggs.NotExist {
 			return err
 		}
-		if len(edges) == 0 || edges[0].Time > then || edges[0].Target == 0 {
+		if len(edges) == 0 || edges[0].Time > then || edges[0].Target == 0 || isErased(edges[0]) {
 			chosen = append(chosen, v)
 		}
 	}

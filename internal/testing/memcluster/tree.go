@@ -2,6 +2,7 @@ package memcluster
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -83,4 +84,22 @@ func Empty(t testing.TB, c client.API, dir eggs.InodeID) {
 			return
 		}
 	}
+}
+
+// Erase erases the newest old version that a name owns, as a budget does. It returns that version, or false.
+func Erase(t testing.TB, c *client.Client, dir eggs.InodeID, name string) (client.Version, bool) {
+	t.Helper()
+	versions, err := c.Versions(t.Context(), dir, name)
+	require.NoError(t, err)
+	for _, v := range slices.Backward(versions) {
+		if !v.Owned || v.To == 0 {
+			continue
+		}
+		_, err := c.CDC(t.Context(), &wire.CdcRequest{Op: &wire.CdcRequest_HardUnlink{HardUnlink: &wire.HardUnlink{
+			Dir: uint64(dir), Name: name, Time: int64(v.From), Target: uint64(v.Target), LeaveMarker: true,
+		}}})
+		require.NoError(t, err)
+		return v, true
+	}
+	return client.Version{}, false
 }

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/history"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
@@ -41,7 +42,7 @@ const (
 	budgetSpares = "a budget erases only what it may"
 	budgetErases = "a budget erases what exceeds it"
 	budgetTells  = "a budget tells until when it has erased"
-	pastIsRight  = "a past time shows the right version or none"
+	pastIsRight  = "a past time shows the right version, or that it is erased"
 )
 
 const (
@@ -386,23 +387,29 @@ func (m *model) showPast() map[pastName]versionID {
 	return shown
 }
 
+// shownErased is what a name shows whose version is erased. No file has this id.
+const shownErased = eggs.Root
+
 // lookUpAt returns 0 if the name shows nothing.
 func (m *model) lookUpAt(n pastName) versionID {
 	e, err := m.client.At(n.at).Lookup(m.ctx, n.dir, n.name)
-	if errors.Is(err, eggs.NotExist) {
+	switch {
+	case errors.Is(err, eggs.NotExist):
 		return 0
+	case errors.Is(err, history.ErrErased):
+		return shownErased
 	}
 	m.must(err)
 	return e.Attr.ID
 }
 
-// checkPast checks that each name shows what it did before, or nothing in place of an erased version.
+// checkPast checks that each name shows what it did before, or that its version is erased.
 func (m *model) checkPast(before map[pastName]versionID) {
 	for n, was := range before {
 		is := m.lookUpAt(n)
 		isPlain := m.versions[was].id != 0 && m.versions[was].anchor == 0 // a link may go without its file
 		mustShow := isPlain && n.target == was
-		if is != was && (is != 0 || mustShow) {
+		if is != was && (is != shownErased || was == 0 || mustShow) {
 			m.holds(pastIsRight, fmt.Errorf("%q in %v at %v showed %v, and now shows %v", n.name, n.dir, n.at, was, is))
 		}
 	}
