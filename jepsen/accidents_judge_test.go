@@ -69,7 +69,7 @@ func (s *story) expect(before, present homeCopy) expectation {
 		}
 	}
 	for name, content := range before {
-		if present[name] != content && name != s.accident.moves {
+		if present[name] != content && name != s.accident.moves && name != s.accident.erased {
 			lost[name] = content
 		}
 	}
@@ -109,7 +109,8 @@ func (s *story) judge(want expectation) {
 	for _, name := range slices.Sorted(maps.Keys(want.present)) {
 		// Undoing rsync may put back what it has overwritten. With --as, she has asked to keep the newer file.
 		undone := s.accident.remedy == severalFiles && got[name] != "" && got[name] == want.lost[name]
-		if got[name] != want.present[name] && !undone {
+		isMoveTarget := s.accident.remedy == severalFiles && name == s.accident.moves // it gets its first version
+		if got[name] != want.present[name] && !undone && !isMoveTarget {
 			s.t.Errorf("undelete has changed %s: found %.60q, want %.60q", name, got[name], want.present[name])
 		}
 	}

@@ -1,7 +1,9 @@
 package jepsen
 
 import (
+	"cmp"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -34,10 +36,12 @@ type accident struct {
 	target      string // the remedy's path, relative to dir
 	removes     string // a prefix of the programs' files that are lost
 	moves       string // a file that has only changed its name
+	by          string // the program, if the script does not begin with it
+	erased      string // a file that exceeds the home's budget, and is gone when she notices
 }
 
 // program is the name by which the user knows her accident.
-func (a accident) program() string { return strings.Fields(a.script)[0] }
+func (a accident) program() string { return cmp.Or(a.by, strings.Fields(a.script)[0]) }
 
 // hits reports whether the accident removes a program's file.
 func (a accident) hits(file string) bool {
@@ -50,7 +54,6 @@ const (
 	killedJob = "bash -c 'exec >result; echo 1; sleep 6; echo 2; kill -9 $$' || :"
 )
 
-// accidents take turns, so that consecutive seeds cover them all.
 var accidents = []accident{
 	{dir: "lab", script: "rm 1.csv", remedy: deletedFile, target: "1.csv"},
 	{dir: "lab", script: "rm *.csv", remedy: severalFiles, target: "."},
@@ -65,6 +68,23 @@ var accidents = []accident{
 	{dir: "lab", script: "sort draft.txt >draft.txt", remedy: replacedFile, target: "draft.txt"},
 	{dir: "lab", script: rerun, remedy: replacedFile, target: "result"},
 	{dir: "lab", script: killedJob, remedy: replacedFile, target: "result"},
+	{dir: "lab", script: "sed -i s/^/x/ *.csv", remedy: severalFiles, target: "."},
+	{dir: "lab", script: "cp -r ../backup/. data", remedy: severalFiles, target: "data"},
+	{
+		dir: "lab", script: `for f in *.csv; do mv "$f" archive; done`, by: "mv", remedy: severalFiles, target: ".",
+		moves: "lab/archive",
+	},
+	{dir: "lab", script: "rm *.csv; sleep 2; echo again >1.csv; sleep 2; rm *.csv", remedy: severalFiles, target: "."},
+	{dir: "lab", script: "rm -r data", remedy: severalFiles, target: "data", erased: "lab/data/huge.dat"},
+}
+
+// accidentOf returns the accident of a seed. They take turns, so that consecutive seeds cover them all.
+func accidentOf(n uint64) accident {
+	turn := len(accidents)
+	if slices.Contains(bugSeeds, n) {
+		turn = 13 // so many there were
+	}
+	return accidents[(n-1)%uint64(turn)]
 }
 
 // vacate stops the programs whose files the accident will remove. For some, it leaves that to the function that it

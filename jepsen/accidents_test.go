@@ -3,6 +3,7 @@ package jepsen
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -15,6 +16,8 @@ import (
 
 // storiesAtOnce bounds the seeds in progress. They mostly sleep, and this many keep two processors busy.
 const storiesAtOnce = 16
+
+var bugSeeds = []uint64{15, 19, 28, 71, 86, 447}
 
 // TestAccidents checks that a user who follows docs/guide/using.md undoes an accident in her busy home with at most
 // two commands, and harms nothing else. It knows the page and the form of offered commands, but no rule of undelete.
@@ -32,8 +35,8 @@ func TestAccidents(t *testing.T) {
 	needs.Programs(t, "setpriv", "vim", "sqlite3", "git", "rsync", "gcc", "make")
 	machines := startMachines(t)
 	slots := make(chan struct{}, storiesAtOnce)
-	var stories sync.WaitGroup // t.Parallel would run only one seed for each processor
-	for n := range seed.Runs(t, len(accidents), 15, 19, 28, 71, 86, 447) {
+	var stories sync.WaitGroup                                             // t.Parallel would run only one seed for each processor
+	for n := range seed.Runs(t, len(accidents), append(bugSeeds, 33)...) { // 33 has the accident that 15 lacks
 		slots <- struct{}{}
 		stories.Go(func() {
 			defer func() { <-slots }()
@@ -50,8 +53,8 @@ type machine struct {
 }
 
 // startMachines returns two pairs of mounts. Each pair shares a client key, and has one mount with write-behind.
-func startMachines(t *testing.T) (machines []machine) {
-	c := startInMemory(t, 1, "--reserve", "1MiB")
+func startMachines(t *testing.T, nodeFlags ...string) (machines []machine) {
+	c := startInMemory(t, 1, append(nodeFlags, "--reserve", "1MiB")...)
 	sh(t, "chmod 755 %s/../..", filepath.Dir(c.Key()))
 	run(t, c, "mkdir", "/home")
 	run(t, c, "policy", "set", "/home", "files=changeable", "snapshot=7d")
@@ -80,18 +83,41 @@ type story struct {
 	databases          []*database
 	programs           []*program // all of them
 
-	began, ended time.Time // of the accident
+	began, ended time.Time // of the accident, by the cluster's clock
+	clockFile    string    // of a cluster of its own
 }
 
 func newStory(t *testing.T, n uint64, machines []machine) *story {
-	s := &story{t: t, random: rand.New(rand.NewPCG(n, 0)), accident: accidents[(n-1)%uint64(len(accidents))]}
+	s := &story{t: t, random: rand.New(rand.NewPCG(n, 0)), accident: accidentOf(n)}
+	budget := "history=200GiB"
+	if s.accident.erased != "" {
+		machines, budget = s.startInPast(), "history=16MiB"
+	}
 	i := s.random.IntN(len(machines))
 	s.work = machines[i]
 	s.rescue = machines[i^oneOf(s, 0, 0, 0, 1, 1, 2, 3)] // the same machine, the same key, or another key
-	s.work.login = s.work.home(t, fmt.Sprint("/home/", n), "quota=100GiB", "history=200GiB")
+	s.work.login = s.work.home(t, fmt.Sprint("/home/", n), "quota=100GiB", budget)
 	s.rescue.t, s.rescue.path, s.rescue.dir = t, s.work.path, s.rescue.mount+s.work.path
 	s.tell("%s=%d: she works on the machine with %s", seed.Variable, n, s.work.name)
 	return s
+}
+
+// budgetDelay is how long a budget leaves a version alone, and some more.
+const budgetDelay = 11 * time.Minute
+
+// startInPast starts a cluster whose clock is budgetDelay behind.
+func (s *story) startInPast() []machine {
+	s.clockFile = filepath.Join(s.t.TempDir(), "clock")
+	require.NoError(s.t, os.WriteFile(s.clockFile, fmt.Append(nil, -int64(budgetDelay)), 0o644))
+	return startMachines(s.t, "--gc-interval", "1s", "--unsafe-test-knobs", "--test-clock-file", s.clockFile)
+}
+
+// awaitBudget lets budgetDelay pass.
+func (s *story) awaitBudget() {
+	s.stopPrograms()
+	s.began, s.ended = s.began.Add(-budgetDelay), s.ended.Add(-budgetDelay)
+	require.NoError(s.t, os.WriteFile(s.clockFile, []byte("0"), 0o644))
+	s.work.await("eggs snapshots " + s.accident.erased + " | grep ^erased")
 }
 
 func oneOf[T any](s *story, choices ...T) T { return choices[s.random.IntN(len(choices))] }
@@ -107,6 +133,9 @@ func (s *story) pause(seconds ...time.Duration) { time.Sleep(oneOf(s, seconds...
 func (s *story) play() {
 	defer s.stopPrograms()
 	s.furnish()
+	if s.accident.erased != "" {
+		s.work.ok(owner, "head -c 20M /dev/urandom >"+s.accident.erased)
+	}
 	s.pause(1, 2)
 	lastMoment := s.vacate()
 	s.pause(2) // the least age of a lost file
@@ -119,6 +148,9 @@ func (s *story) play() {
 	s.ended = time.Now()
 
 	s.workOn()
+	if s.accident.erased != "" {
+		s.awaitBudget()
+	}
 	want := s.expect(before, s.copyOf(s.work))
 	s.undelete(want)
 	s.judge(want)

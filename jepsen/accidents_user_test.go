@@ -44,8 +44,12 @@ func (s *story) undelete(want expectation) {
 	if lacking := want.lacking(s.copyOf(s.rescue)); len(lacking) > 0 {
 		s.tell("she lacks %q", lacking)
 		if command := s.choose(stderr, lacking); command != "" {
-			enter(command)
+			stderr = enter(command)
 		}
+	}
+	isTold := strings.Contains(stderr, path.Base(a.erased)+": ") && strings.Contains(stderr, "exit code 6")
+	if a.erased != "" && !isTold {
+		s.t.Errorf("she is not told that %s is erased", a.erased)
 	}
 }
 

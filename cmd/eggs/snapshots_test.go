@@ -29,7 +29,7 @@ func write(t *testing.T, c *client.Client, dir eggs.InodeID, name, text string) 
 
 // versionsAt returns what snapshots lists for a path.
 func versionsAt(ctx context.Context, c *client.Client, p string) (all []versionItem, err error) {
-	err = new(options).listVersions(ctx, clusterTree(c), []string{p}, false, func(items iter.Seq[versionItem]) error {
+	err = new(options).listVersions(ctx, clusterTree(c), []string{p}, false, func(items iter.Seq[versionItem], _ []string) error {
 		all = slices.Collect(items)
 		return nil
 	})

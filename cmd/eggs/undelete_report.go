@@ -116,7 +116,7 @@ func (r *undeleteReport) endPath(ctx context.Context, p string, report undelete.
 	case err != nil:
 		r.failed = append(r.failed, r.explain(p, 0, false, err))
 	case r.asked.Recursive && r.asked.At == 0 && last.Path == "" && report.Undone.Began == 0:
-		r.o.say("%s: nothing to restore; name a file that was overwritten, or give --at TIME and --replace", quoted(p))
+		r.o.say("%s: no deletion to undo; name a file, or give --removal TIME or --at TIME", quoted(p))
 	case r.asked.As != "" && last.Path == "":
 		r.o.say("%s has that version already", quoted(r.asked.As))
 	case r.asked.As != "" && !r.tree.isLocal && (r.asked.Recursive || !last.Version.Target.IsDir()):
@@ -131,7 +131,7 @@ func (r *undeleteReport) endPath(ctx context.Context, p string, report undelete.
 	case last.Version.Target.IsDir():
 		r.o.say("%s was restored empty: -r restores its contents", quoted(p))
 	}
-	r.offerRemovals(p, report)
+	r.offerEvents(p, report)
 	r.offerVersions(p, report.Versions)
 }
 

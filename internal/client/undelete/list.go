@@ -16,11 +16,11 @@ type Listed struct {
 
 // List calls f with the versions of a file. For a directory, even a removed one, it lists what had its name before, and
 // the ended versions of its entries. With ended it lists no current version, and adds the end of the highest directory
-// above the path that is gone.
-func List(ctx context.Context, t Tree, given string, ended bool, f func(Listed)) error {
+// above the path that is gone. isDir tells that there may be subdirectories, which it does not read.
+func List(ctx context.Context, t Tree, given string, ended bool, f func(Listed)) (isDir bool, _ error) {
 	p, err := t.Resolve(ctx, given, 0)
 	if err != nil {
-		return err
+		return false, err
 	}
 	in, versions, err := find(ctx, t, p, 0)
 	var last Version
@@ -32,7 +32,7 @@ func List(ctx context.Context, t Tree, given string, ended bool, f func(Listed))
 		dir, _ = t.Existing(ctx, p) // its parent need not be readable
 	}
 	if err != nil && dir == nil {
-		return err
+		return false, err
 	}
 	if ended && err == nil {
 		if top := in.top(); top != nil {
@@ -52,7 +52,7 @@ func List(ctx context.Context, t Tree, given string, ended bool, f func(Listed))
 		dir = in.dir.Enter(last, last.LastInstant())
 	}
 	if dir == nil {
-		return nil
+		return false, nil
 	}
 	_, err = dir.History(ctx, func(versions []Version) error {
 		for _, v := range versions {
@@ -62,5 +62,5 @@ func List(ctx context.Context, t Tree, given string, ended bool, f func(Listed))
 		}
 		return nil
 	})
-	return err
+	return true, err
 }

@@ -43,6 +43,7 @@ func (s *scene) now() eggs.Time { return eggs.TimeOf(time.Now()) }
 //	f&=text         the same, in the open of its last change
 //	d/              creates a directory
 //	-f              removes a file or an empty directory
+//	!f              erases the newest old version of a name, as a budget does
 //	f>g             renames
 //	5s              waits
 //	@name           marks the time
@@ -79,6 +80,12 @@ func (s *scene) step(ctx context.Context, step string) error {
 	case step[0] == '@':
 		s.marks[step[1:]] = s.now()
 		return nil
+	case step[0] == '!':
+		dir, name, err := s.c.NameOf(ctx, "/"+step[1:])
+		if err == nil {
+			memcluster.Erase(s.t, s.c, dir, name)
+		}
+		return err
 	case step[0] == '-':
 		return fsys.Remove(step[1:])
 	}
