@@ -19,7 +19,7 @@ type openFiles struct {
 }
 
 func (o *openFiles) addWriter(w *writer) {
-	w.alive.last = time.Now()
+	w.alive.last, w.alive.lastClock = time.Now(), w.c.o.Clock()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.writers[w] = struct{}{}
@@ -53,10 +53,11 @@ func (o *openFiles) dueWriters(now time.Time) (due []*writer) {
 
 // keepAliveState is guarded by its writer's mu.
 type keepAliveState struct {
-	last     time.Time
-	running  bool
-	detached bool        // its claim has ended, and the shard has yet to learn that it is alive without one
-	waiting  *spanUpload // the last unattached span, if it was written at the last tick
+	last      time.Time
+	lastClock time.Duration // last by Options.Clock, which also counts the time for which the machine is suspended
+	running   bool
+	detached  bool        // its claim has ended, and the shard has yet to learn that it is alive without one
+	waiting   *spanUpload // the last unattached span, if it was written at the last tick
 }
 
 // beginKeepAlive reports whether one is due. It also is when a written span has waited a whole tick for the next one,
@@ -74,9 +75,11 @@ func (w *writer) beginKeepAlive(now time.Time) bool {
 		w.alive.waiting = spans[n-1]
 	}
 	idle := waited != nil && waited == w.alive.waiting
-	w.alive.running = idle || w.reportsDetachment() || now.Sub(w.alive.last) > keepAliveAfter
+	clock := w.c.o.Clock()
+	silence := max(now.Sub(w.alive.last), clock-w.alive.lastClock)
+	w.alive.running = idle || w.reportsDetachment() || silence > keepAliveAfter
 	if w.alive.running {
-		w.alive.last = now
+		w.alive.last, w.alive.lastClock = now, clock
 	}
 	return w.alive.running
 }

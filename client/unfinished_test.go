@@ -3,11 +3,16 @@ package client_test
 import (
 	"bytes"
 	"errors"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
+	"eggsfs/wire"
 )
 
 // TestSavedFileOutlivesItsWriter: what was saved of a file that never got its name is there for another client, whole,
@@ -57,4 +62,19 @@ func TestSavedFileOutlivesItsWriter(t *testing.T) {
 	check("back")
 	mustClose(t, f)
 	check("f")
+}
+
+// TestKeepAliveAfterSuspension: the time for which a machine is suspended counts towards the next keep-alive. A retained
+// file expired within 20 minutes after a suspension that it had survived.
+func TestKeepAliveAfterSuspension(t *testing.T) {
+	var suspended atomic.Int64
+	world := memcluster.New(t, memcluster.Config{})
+	c := world.ClientWith(client.Options{Clock: func() time.Duration { return time.Duration(suspended.Load()) }})
+	w, err := c.Retain(t.Context(), memcluster.Put(t, c, eggs.Root, "f", 1000))
+	require.NoError(t, err)
+	defer w.Abort()
+	before := world.Count(wire.MethodShard)
+	suspended.Store(int64(50 * time.Minute))
+	client.KeepWriters(c, time.Now())
+	wait.Until(t, "a keep-alive", func() bool { return world.Count(wire.MethodShard) > before })
 }
