@@ -23,12 +23,6 @@ func (f *File) Origin() Base {
 	return *f.over.origin()
 }
 
-// ReplaceOrigin closes the Origin, and uses a reader of the same content instead.
-func (f *File) ReplaceOrigin(same Base) {
-	f.Origin().Close()
-	*f.over.origin() = same
-}
-
 // sharesOrigin reports whether a file in dir should share spans of the origin.
 func (o *overlay) sharesOrigin(dir eggs.InodeID) bool {
 	p, size := *o.origin(), o.baseLen

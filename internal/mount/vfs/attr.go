@@ -260,9 +260,14 @@ func (fs *FS) Quotas(ctx context.Context, node eggs.InodeID) ([]client.Quota, er
 // nodeAttr returns the attributes of the version that a node shows.
 func (fs *FS) nodeAttr(ctx context.Context, node eggs.InodeID) (a client.Attr, err error) {
 	if f := fs.inodes.file(node); f == nil {
-		a, err = fs.client.Stat(ctx, fs.inodes.versionOf(node))
-		if s := fs.inodes.standIn(node); s.attr.ID != 0 && eggs.KindOf(err) == eggs.NotExist {
-			a, err = s.attr, nil
+		id := fs.inodes.versionOf(node)
+		a, err = fs.client.Stat(ctx, id)
+		if eggs.KindOf(err) == eggs.NotExist {
+			if s := fs.inodes.standIn(node); s.attr.ID != 0 {
+				a, err = s.attr, nil
+			} else if r := fs.versions.retained(id); r != nil {
+				a, err = r.attr, nil
+			}
 		}
 	} else if s := f.info(); s.unpublished {
 		f.refreshLinks(ctx)

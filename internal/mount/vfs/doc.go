@@ -35,6 +35,8 @@
 // each request, and decides whether pages are dropped, and whether the request waits for that. A recall (RangeLost)
 // and whatever needs the writes of a mapping (WriteBack, Drop) drop them at once.
 //
+// Retain (retain.go). An open version that has lost its name is kept from the collector until its last release.
+//
 // Export (export.go) adds the checks for an NFS server, which uses nodes without a lookup and ignores a failed close.
 //
 // # Choices

@@ -432,7 +432,7 @@ func (f *file) view(p []byte, off int64) (*client.View, error) {
 	f.io.RLock()
 	defer f.io.RUnlock()
 	r, isPublished := f.body.Unchanged(off, int64(len(p))).(*lazyReader)
-	if !isPublished || r.copy != nil || f.ended {
+	if !isPublished || !r.hasViews() || f.ended {
 		return nil, nil
 	}
 	return r.view(p, off)
