@@ -23,7 +23,7 @@ type homeUser struct {
 
 var homeUsers = []homeUser{
 	{name: "ada", programs: []func(*home, int){(*home).replaceCheckpoint, (*home).updateDatabase}},
-	{name: "bob", programs: []func(*home, int){(*home).numberCheckpoints}, dailySnapshots: true},
+	{name: "bob", programs: []func(*home, int){(*home).runJob, (*home).numberCheckpoints}, dailySnapshots: true},
 	{name: "eve", programs: []func(*home, int){(*home).build, (*home).relinkEnvironment, (*home).download}},
 }
 

@@ -44,6 +44,9 @@ const (
 	// budgetLag is how long an old version may exceed the budget: it stays for ten minutes, a pass follows the last one
 	// after ten, and the collector has a round each minute.
 	budgetLag = 21 * time.Minute
+	// maxSkip is the time that is skipped at once while a job runs: what its mount retains lasts for two hours without a
+	// keep-alive. Its client then gets clientTick to send one.
+	maxSkip, clientTick = 90 * time.Minute, 5100 * time.Millisecond
 	// All spans have 4+2 blocks. Files are multiples of stripeUnit, so no block is padded.
 	dataBlocks, parityBlocks = 4, 2
 	stripeUnit               = dataBlocks * 4096
@@ -53,11 +56,13 @@ const (
 const (
 	onlyDownloadFails = "only the download is refused"
 	disksAreBounded   = "the disks stay within the bound"
+	jobsReadInputs    = "a job reads the inputs that it has open"
 	textsReturn       = "a text that was deleted six days ago returns"
 )
 
 // TestMonth: old versions give way to current work. Three homes with a quota and a budget are busy for a month, and
-// each deletes several times its budget in a week. month_homes_test.go has their programs.
+// each deletes several times its budget in a week. month_homes_test.go has their programs, and
+// month_jobs_test.go the jobs that hold deleted inputs open for days.
 func TestMonth(t *testing.T) {
 	needs.Time(t)
 	for s := range seed.Runs(t, 1) {
@@ -86,17 +91,19 @@ func TestMonthNeedsBudget(t *testing.T) {
 
 // month is one run. It skips time, and lets only the end of each pause pass on the bubble's clock.
 type month struct {
-	t       *testing.T
-	rng     *rand.Rand
-	noise   string // the source of all contents
-	net     *memnet.Network
-	cluster *memcluster.World
-	admin   *client.Client
-	homes   []*home
-	begun   time.Time
-	day     int
-	bounded bool    // the disks are checked
-	fullest float64 // the highest share of the bound that the disks have held
+	t         *testing.T
+	rng       *rand.Rand
+	noise     string // the source of all contents
+	net       *memnet.Network
+	cluster   *memcluster.World
+	admin     *client.Client
+	homes     []*home
+	begun     time.Time
+	day       int
+	job       *job // may be nil
+	hasBudget bool
+	bounded   bool    // the disks are checked
+	fullest   float64 // the highest share of the bound that the disks have held
 
 	mu      sync.Mutex
 	skipped time.Duration
@@ -107,6 +114,7 @@ func runMonth(t *testing.T, s uint64, limit *wire.Policies) (err error) {
 	bubble.Run(t, func(t *testing.T) {
 		m := &month{
 			t: t, rng: rand.New(rand.NewPCG(s, 0)), net: memnet.New(s), begun: time.Now(), bounded: limit.Stored == nil,
+			hasBudget: limit.History != nil,
 		}
 		noise := make([]byte, 2<<20)
 		_, _ = rand.NewChaCha8([32]byte{byte(s)}).Read(noise) // it never fails
@@ -114,6 +122,7 @@ func runMonth(t *testing.T, s uint64, limit *wire.Policies) (err error) {
 		m.cluster = memcluster.New(t, memcluster.Config{Network: m.net.Host(clusterHost)})
 		m.admin = m.cluster.Client()
 		defer m.startMaintenance()()
+		defer m.stopJob()
 		defer func() {
 			if p := recover(); p != nil {
 				violation, ok := p.(mismatch)
@@ -188,19 +197,24 @@ func (m *month) makeHomes(limit *wire.Policies) {
 // logIn mounts a home for a day. Skipped time does not advance a mount's timers, so its sessions would not last the
 // night. Every third mount has write-behind.
 func (h *home) logIn() (logOut func()) {
-	c := h.cluster.ClientWith(client.Options{
-		Network: h.net.Host(h.host), Lease: true, WriteBehind: h.rng.IntN(3) == 0, Clock: h.age,
+	h.kernel, logOut = h.mount(h.host, h.rng.IntN(3) == 0)
+	return logOut
+}
+
+func (m *month) mount(host string, writeBehind bool) (k *kernel, unmount func()) {
+	c := m.cluster.ClientWith(client.Options{
+		Network: m.net.Host(host), Lease: true, WriteBehind: writeBehind, Clock: m.age,
 	})
-	h.kernel = &kernel{lookups: map[eggs.InodeID]uint64{}, sizes: map[eggs.InodeID]int64{}}
-	limits := &spool.Limits{FileMemory: 2 << 20, TotalMemory: 1 << 30, SpillDir: h.t.TempDir(), SpillMax: 1 << 30}
-	h.fs = vfs.New(vfs.Config{
-		Backend: c, Kernel: h.kernel, Processes: h.kernel, Root: eggs.Root, Logger: slog.New(slog.DiscardHandler),
+	k = &kernel{lookups: map[eggs.InodeID]uint64{}, sizes: map[eggs.InodeID]int64{}}
+	limits := &spool.Limits{FileMemory: 2 << 20, TotalMemory: 1 << 30, SpillDir: m.t.TempDir(), SpillMax: 1 << 30}
+	k.fs = vfs.New(vfs.Config{
+		Backend: c, Kernel: k, Processes: k, Root: eggs.Root, Logger: slog.New(slog.DiscardHandler),
 		Limits:       limits,
-		PollInterval: 1000 * time.Hour, // no file stays open
+		PollInterval: 1000 * time.Hour, // only a job's files stay open, and it calls Poll
 	})
-	return func() {
-		h.fs.Close()
-		require.NoError(h.t, c.Close())
+	return k, func() {
+		k.fs.Close()
+		require.NoError(m.t, c.Close())
 	}
 }
 
@@ -233,14 +247,22 @@ func (m *month) passDay() {
 // its blocks. A round takes a fraction of a second, and after a snapshot's removal it first waits for cached policies.
 func (m *month) pause(d time.Duration) {
 	const awake = 2*(gcInterval+time.Second) + client.PolicyKeep
-	m.mu.Lock()
-	m.skipped += d - awake
-	m.cluster.Advance(d - awake)
-	m.mu.Unlock()
+	for ; m.job != nil && d > maxSkip; d -= maxSkip - awake {
+		m.skip(maxSkip - awake - clientTick)
+		time.Sleep(clientTick)
+	}
+	m.skip(d - awake)
 	time.Sleep(awake)
 	if m.bounded {
 		m.checkDisks()
 	}
+}
+
+func (m *month) skip(d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.skipped += d
+	m.cluster.Advance(d)
 }
 
 // checkDisks compares the bytes of all blocks with the bound of the manual: the current files, the budget, what has
