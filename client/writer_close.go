@@ -231,6 +231,8 @@ func (w *writer) abandon(scrap bool) {
 	switch verbs := w.scrapVerbs(scrap); {
 	case isHolder: // before protocol 26, repair covers its shared spans only once it is scrapped
 		w.scrapper(verbs)()
+	case w.dir == 0: // the result of Retain: a mount may end right after its last close
+		w.scrapper(verbs)()
 	case len(verbs) > 0:
 		w.c.spawn(w.scrapper(verbs))
 	}

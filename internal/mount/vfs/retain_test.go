@@ -44,7 +44,7 @@ func (m *testFS) collectAfter(d time.Duration) {
 	time.Sleep(time.Second) // for requests in the background
 	m.world.Advance(d)
 	for range 3 { // a link, its version, and the holder of its spans
-		_, err := gc.NewCollector(gc.Config{Client: m.other}).CollectAll(m.ctx)
+		_, err := gc.NewCollector(gc.Config{Client: m.other}).CollectAll(m.t.Context())
 		m.ok(err)
 	}
 }
@@ -245,6 +245,27 @@ func TestRetainInBackground(t *testing.T) {
 	})
 }
 
+// TestShutdownEndsRetaining: the blocks of a retained version do not outlast a mount that ends in order, whether its
+// program has just closed the file or still has it open.
+func TestShutdownEndsRetaining(t *testing.T) {
+	runRetaining(t, shortRetention, func(m *testFS) {
+		var h *Handle
+		for _, name := range []string{"open", "closed"} {
+			m.putElsewhere(name, input)
+			h = m.open(name, unix.O_RDONLY)
+			m.ok(m.other.Unlink(m.ctx, eggs.Root, name, 0))
+		}
+		m.Poll()
+		m.collectAfter(shortRetention)
+		m.stillReads(h, input)
+		h.Release()
+		m.ok(m.Shutdown(func() <-chan struct{} { return inBackground(func() {}) }))
+		m.ok(m.backend.Close())
+		m.collectAfter(time.Minute)
+		m.noBlocksLeft()
+	})
+}
+
 // TestRetainAfterOutage: what a mount retains expires while it is cut off for hours. It then reads the old version, if
 // the policy has kept that, and retains it again.
 func TestRetainAfterOutage(t *testing.T) {
@@ -259,9 +280,6 @@ func TestRetainAfterOutage(t *testing.T) {
 		m.stillReads(h, input)
 		time.Sleep(21 * time.Minute) // until the next keep-alive
 		m.Poll()
-		m.world.Advance(time.Hour)
-		_, err := gc.NewCollector(gc.Config{Client: m.other}).CollectAll(m.ctx)
-		m.ok(err)
 		m.ok(m.other.SetPolicy(m.ctx, eggs.Root, memcluster.Policy(0, 0), 0))
 		m.collectAfter(shortRetention)
 		if versions, err := m.other.Versions(m.ctx, eggs.Root, "f"); len(versions) > 0 {

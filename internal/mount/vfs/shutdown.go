@@ -80,6 +80,7 @@ func (fs *FS) Shutdown(drain func() <-chan struct{}) error {
 		err = fmt.Errorf("shutdown: send pending changes: %w", err)
 		fs.log.Error("pending changes may be lost", "err", err)
 	}
+	waitFor(inBackground(fs.versions.abortAll), cancelLimit)
 	return errors.Join(append(fs.outcome.errors(), err)...)
 }
 
