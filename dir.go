@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/history"
 )
 
 // dirPage is how many entries one request asks for, and for how many attributes the next does.
@@ -82,7 +83,7 @@ func (d *dir) read() error {
 	d.next = slices.Grow(d.next, len(entries))
 	for i, e := range entries {
 		d.after, p.ids[i] = e.Cursor, e.Target
-		d.next = append(d.next, &entry{e.Name, p, i})
+		d.next = append(d.next, &entry{e.Name, p, i, e.Erased})
 	}
 	return nil
 }
@@ -115,9 +116,10 @@ func (p *page) attr(i int) (client.Attr, error) {
 
 // entry is an entry of a directory.
 type entry struct {
-	name string
-	page *page
-	i    int // in the page
+	name     string
+	page     *page
+	i        int // in the page
+	isErased bool
 }
 
 func (e *entry) Name() string      { return e.name }
@@ -127,6 +129,9 @@ func (e *entry) String() string    { return fs.FormatDirEntry(e) }
 
 func (e *entry) Info() (fs.FileInfo, error) {
 	a, err := e.page.attr(e.i)
+	if e.isErased { // programs skip what does not exist
+		err = &eggs.Error{Kind: eggs.IO, Err: history.ErrErased}
+	}
 	if err != nil {
 		return nil, e.page.f.fail("lstat", e.name, err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/memcluster"
 )
 
 // TestAtSnapshot: a snapshot is a correct fs.FS that outlives its directory, and its symlinks do not lead out of it.
@@ -46,4 +47,23 @@ func TestAtSnapshot(t *testing.T) {
 	must(t, fsys.RemoveSnapshot("p/d", "s"))
 	_, err = fsys.AtSnapshot("p/d", "s")
 	want(err, fs.ErrNotExist)
+}
+
+// TestErasedEntry: a program that copies a past time skips what does not exist, so an erased file needs another error.
+func TestErasedEntry(t *testing.T) {
+	fsys, c := cluster(t)
+	must(t, fsys.WriteFile("f", []byte("old"), 0o644), fsys.Remove("f"))
+	v, _ := memcluster.Erase(t, c, eggs.Root, "f")
+	past := fsys.At(v.From.Std())
+	entries, err := past.ReadDir(".")
+	if err != nil || len(entries) != 1 {
+		t.Fatalf("ReadDir: %v, %v", entries, err)
+	}
+	_, infoErr := entries[0].Info()
+	_, readErr := past.ReadFile("f")
+	for _, err := range []error{infoErr, readErr} {
+		if !errors.Is(err, eggs.IO) || errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("got %v, want an I/O error", err)
+		}
+	}
 }

@@ -25,7 +25,7 @@ type Restore struct {
 // entry is restored atomically. Restore fails if the path itself cannot be restored, or if the cluster does not
 // respond. Failures below the path are reported to Each.
 //
-// A journal or lock file, such as db-wal, is restored only with its file's version of the same instant, or if the path
+// A journal, such as db-wal, is restored only with its file's version of the same instant, or if the path
 // names it. A file is not restored beside a journal of another time: Kind InUse.
 func (c *Client) Restore(ctx context.Context, at string, o Restore) error {
 	failedAt := at

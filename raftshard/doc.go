@@ -87,8 +87,8 @@
 // this shard (rename_ctime.go). Since version 27 an inode also keeps what it allowed before such changes.
 //
 // Since version 11 an edge may have an origin and an object lock, and single edges can be deleted (versions.go,
-// object_lock.go, docs/adr/0046). Several deletion markers may then follow each other. Since version 30 a version that is
-// erased out of order keeps its edge, which then owns nothing (erased.go).
+// object_lock.go, docs/adr/0046). Several deletion markers may then follow each other. Since version 30 a version
+// that is erased out of order keeps its edge, which then owns nothing (erased.go).
 //
 // # Shared spans
 //

@@ -109,7 +109,8 @@ func (f *finder) walk(ctx context.Context, roots iter.Seq[treewalk.Dir]) {
 		f.failed.Add(ctx, nil)
 		for _, e := range page {
 			if e.Erased && w.Attrs {
-				f.failed.Add(ctx, errorAt(fspath.Join(dir.Path, e.Name), &eggs.Error{Kind: eggs.IO, Err: history.ErrErased}))
+				erased := &eggs.Error{Kind: eggs.IO, Err: history.ErrErased}
+				f.failed.Add(ctx, errorAt(fspath.Join(dir.Path, e.Name), erased))
 			}
 		}
 		// Any other entry without attributes was removed meanwhile.

@@ -22,6 +22,9 @@ func TestUndeleteAvoidsLostVersions(t *testing.T) {
 		for _, known := range []bool{false, true} {
 			w.LoseContent(c, memcluster.Put(t, c, eggs.Root, name, 50_000), known)
 		}
+	}
+	w.Advance(2 * time.Minute) // the deletions are an event of their own
+	for _, name := range []string{"named", "below", "hopeless"} {
 		require.NoError(t, c.Unlink(ctx, eggs.Root, name, 0))
 	}
 	versions, err := c.Versions(ctx, eggs.Root, "named")

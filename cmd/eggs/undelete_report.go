@@ -28,8 +28,9 @@ type undeleteReport struct {
 	madeDirs bool
 
 	// Of the path in progress.
-	last  undelete.Outcome
-	taken int // files whose names are in use
+	last           undelete.Outcome
+	taken          int // files whose names are in use
+	hasNamedErased bool
 }
 
 // add prints the outcome for one entry.
@@ -42,7 +43,7 @@ func (r *undeleteReport) add(x undelete.Outcome) {
 		r.o.say("%s: not restored: %v", quoted(p), undelete.ErrCompanion)
 		return
 	}
-	r.last = x
+	r.last, r.hasNamedErased = x, r.hasNamedErased || errors.Is(x.Err, history.ErrErased)
 	u := undeleted{
 		pathField: fieldOf(p), Kind: v.Target.Kind().String(), Size: x.Size, Unfinished: v.State == history.Unfinished,
 	}

@@ -40,7 +40,12 @@ func ThinnedOut(edges []*wire.SnapshotEdge, afterThin bool) []bool {
 // So each version that stays keeps at most one more that is not empty. The result is the same after the other versions
 // have been removed.
 func SpareContent(edges []*wire.SnapshotEdge, out []bool, content func(eggs.InodeID) Content) {
-	of := func(i int) Content { return content(eggs.InodeID(edges[i].Target)) }
+	of := func(i int) Content {
+		if e := edges[i]; e.Hidden { // it has no file
+			return Content{Size: int64(e.Size)}
+		}
+		return content(eggs.InodeID(edges[i].Target))
+	}
 	for kept := len(edges) - 1; kept > 0; {
 		first := kept // of the thinned versions before it
 		for first > 0 && out[first-1] {
