@@ -35,8 +35,10 @@ func TestAccidents(t *testing.T) {
 	needs.Programs(t, "setpriv", "vim", "sqlite3", "git", "rsync", "gcc", "make")
 	machines := startMachines(t)
 	slots := make(chan struct{}, storiesAtOnce)
-	var stories sync.WaitGroup                                             // t.Parallel would run only one seed for each processor
-	for n := range seed.Runs(t, len(accidents), append(bugSeeds, 33)...) { // 33 has the accident that 15 lacks
+	// Seed 15 is among the first ones, and 33 has the accident whose turn that takes.
+	later := append([]uint64{33}, bugSeeds[1:]...)
+	var stories sync.WaitGroup // t.Parallel would run only one seed for each processor
+	for n := range seed.Runs(t, len(accidents), later...) {
 		slots <- struct{}{}
 		stories.Go(func() {
 			defer func() { <-slots }()
