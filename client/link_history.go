@@ -69,9 +69,9 @@ func splitLink(link Version, versions []Version) (parts []Version) {
 		if v.To != 0 && v.To <= link.From || link.To != 0 && v.From >= link.To {
 			continue
 		}
-		from, to, endedBy := max(v.From, link.From), v.To, v.Actor
+		from, to, ender := max(v.From, link.From), v.To, v
 		if to == 0 || link.To != 0 && link.To < to {
-			to, endedBy = link.To, link.Actor
+			to, ender = link.To, link
 		}
 		if to == 0 || v.Attr != nil && v.Attr.ContentID() == link.Attr.ContentID() {
 			v = link
@@ -79,7 +79,7 @@ func splitLink(link Version, versions []Version) (parts []Version) {
 			v.Shared, v.Until = true, cmp.Or(v.Until, link.Until)
 		}
 		v.Name, v.Anchor, v.From, v.To, v.Owned = link.Name, link.Anchor, from, to, false
-		v.Actor = endedBy
+		v.Actor, v.actorTag = ender.Actor, ender.actorTag
 		parts = append(parts, v)
 	}
 	begin := max(link.From, link.Attr.Frozen.Since)

@@ -25,6 +25,12 @@ func (p privateMethods) PastAfter(
 	return p.c.pastAfter(ctx, dir, after, limit, f)
 }
 
+func (p privateMethods) HistoryAfter(
+	ctx context.Context, dir eggs.InodeID, after uint64, limit uint32, maxPages int, f func([]Version) error,
+) (uint64, error) {
+	return p.c.historyAfter(ctx, dir, after, limit, maxPages, f)
+}
+
 func (p privateMethods) FreshStat(ctx context.Context, id eggs.InodeID) (Attr, error) {
 	a, err := p.c.freshAttr(ctx, id)
 	return attrOf(a), err

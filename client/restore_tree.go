@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"math"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/history"
@@ -43,7 +44,10 @@ func (t *versionTree) Existing(ctx context.Context, path string) (undelete.Dir, 
 
 func (t *versionTree) Dir(id eggs.InodeID) undelete.Dir { return &versionDir{versionTree: t, id: id} }
 
-func (*versionTree) IsFatal(err error) bool { return fatal(err) != nil }
+// IsFatal lets the command line name each entry that exceeds a quota. Restore ends at the first, as it always has.
+func (t *versionTree) IsFatal(err error) bool {
+	return fatal(err) != nil && (!t.copies || eggs.KindOf(err) != eggs.Quota)
+}
 
 // fatal returns err if it would affect other names too, and otherwise nil.
 func fatal(err error) error {
@@ -84,12 +88,13 @@ func (d *versionDir) Versions(ctx context.Context, name string) ([]undelete.Vers
 }
 
 func (d *versionDir) History(ctx context.Context, f func([]undelete.Version) error) (eggs.Time, error) {
-	return 0, errkind.IgnoreNotExist(d.c.Past(ctx, d.id, func(versions []Version) error {
+	_, err := d.c.historyAfter(ctx, d.id, 0, maxVersions, math.MaxInt, func(versions []Version) error {
 		if ended := listedVersions(versions, false); len(ended) > 0 {
 			return f(ended)
 		}
 		return nil
-	}))
+	})
+	return 0, errkind.IgnoreNotExist(err)
 }
 
 // EntriesAt also lists the subdirectories that were not there at that time, since they may have been moved.

@@ -39,6 +39,7 @@ type Version struct {
 	Erased bool
 
 	size       int64     // of an erased version
+	actorTag   uint64    // as in wire.SnapshotEdge
 	changed    bool      // a change of the file has replaced it
 	interim    bool      // as in wire.SnapshotEdge
 	beforeGap  bool      // the version that has replaced it has been erased
@@ -314,7 +315,7 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 		v := Version{
 			Name: e.Name, Target: eggs.InodeID(e.Target), From: eggs.Time(e.Time), Owned: e.Owned, changed: e.Thin,
 			ObjectLock: e.ObjectLock.AsObjectLock(), Anchor: eggs.InodeID(e.Anchor), renamedTo: e.RenamedTo,
-			Actor: e.Actor, interim: e.Interim, Erased: e.Hidden, size: int64(e.Size),
+			Actor: e.Actor, actorTag: e.ActorTag, interim: e.Interim, Erased: e.Hidden, size: int64(e.Size),
 		}
 		if !e.Current && i+1 < len(edges) && edges[i+1].Name == e.Name {
 			v.To, v.beforeGap = eggs.Time(edges[i+1].Time), edges[i+1].Hidden

@@ -59,7 +59,7 @@ var (
 )
 
 // choose returns the offered command that fits the program and the time of the accident, or "". She knows the time
-// to the second. Among equals she takes the first.
+// to the second, and prefers an offer that names a file which she lacks. Among equals she takes the first.
 func (s *story) choose(stderr string, lacking []string) string {
 	type offer struct {
 		command  string
@@ -85,7 +85,11 @@ func (s *story) choose(stderr string, lacking []string) string {
 				fitting = append(fitting, offer{command, 0})
 			}
 		case len(times) > 0 && herProgram:
-			fitting = append(fitting, offer{command, max(0, began.Sub(times[0]), times[0].Sub(s.ended))})
+			distance := max(0, began.Sub(times[0]), times[0].Sub(s.ended))
+			if !slices.ContainsFunc(lacking, func(p string) bool { return strings.Contains(description, path.Base(p)) }) {
+				distance += time.Second
+			}
+			fitting = append(fitting, offer{command, distance})
 		}
 	}
 	if len(fitting) == 0 {

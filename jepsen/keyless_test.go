@@ -279,6 +279,12 @@ func checkpointsFillHome(l login) {
 	l.ok(owner, "eggs df", `DELETED.*\n.* \d\d MiB +quota of`)
 	l.ok(owner, "eggs status", `of 30 MiB stored`, `run/ckpt: up to \d\d MiB in \d+ old versions, which expire from 2`)
 
+	full := l.home(l.t, "/full", "quota=10MiB") // undelete stopped at the first file that did not fit
+	full.ok(owner, "mkdir d; for i in 1 2; do head -c 4M /dev/urandom >d/f$i; done; echo >d/small; sleep 1; rm -r d")
+	run(l.t, l.c, "policy", "set", full.path, "quota=1MiB")
+	full.await("! head -c 2M /dev/zero >probe")
+	full.ok(owner, "rm -f probe; ! eggs undelete -r d; test -s d/small", `d/f1: .*quota`, `d/f2: .*quota`)
+
 	for _, files := range []string{"write-once", "changeable"} { // a restored file takes no further space
 		l := l.home(l.t, "/restored-"+files, "stored=30MiB", "files="+files)
 		l.ok(owner, "head -c 20M /dev/urandom >f; rm f; eggs undelete f")

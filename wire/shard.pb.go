@@ -12486,9 +12486,10 @@ type SnapshotEdge struct {
 	Actor     *Actor      `protobuf:"bytes,13,opt,name=actor,proto3" json:"actor,omitempty"`                          // who deleted, moved or replaced the name. Since version 22
 	Interim   bool        `protobuf:"varint,14,opt,name=interim,proto3" json:"interim,omitempty"`                     // thin, and the collector retains one such version per hour. Since version 24
 	// Since version 29.
-	Retained      uint64 `protobuf:"varint,15,opt,name=retained,proto3" json:"retained,omitempty"`     // the bytes with which it counts in Usage.retained
-	Checkpoint    bool   `protobuf:"varint,16,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // it is the unfinished version from which a silent mount may continue its file
-	Size          uint64 `protobuf:"varint,17,opt,name=size,proto3" json:"size,omitempty"`             // of its file; an erased version always has it
+	Retained      uint64 `protobuf:"varint,15,opt,name=retained,proto3" json:"retained,omitempty"`                  // the bytes with which it counts in Usage.retained
+	Checkpoint    bool   `protobuf:"varint,16,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`              // it is the unfinished version from which a silent mount may continue its file
+	Size          uint64 `protobuf:"varint,17,opt,name=size,proto3" json:"size,omitempty"`                          // of its file; an erased version always has it
+	ActorTag      uint64 `protobuf:"fixed64,18,opt,name=actor_tag,json=actorTag,proto3" json:"actor_tag,omitempty"` // in place of an actor that the client may not see: equal for equal ones. Since version 30
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12638,6 +12639,13 @@ func (x *SnapshotEdge) GetCheckpoint() bool {
 func (x *SnapshotEdge) GetSize() uint64 {
 	if x != nil {
 		return x.Size
+	}
+	return 0
+}
+
+func (x *SnapshotEdge) GetActorTag() uint64 {
+	if x != nil {
+		return x.ActorTag
 	}
 	return 0
 }
@@ -16341,7 +16349,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\tpresences\x18\b \x01(\bR\tpresences\x12\x16\n" +
 	"\x06actors\x18\t \x01(\bR\x06actors\x12\x1a\n" +
 	"\bretained\x18\n" +
-	" \x01(\bR\bretained\"\xf6\x03\n" +
+	" \x01(\bR\bretained\"\x93\x04\n" +
 	"\fSnapshotEdge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x12\n" +
@@ -16364,7 +16372,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"checkpoint\x18\x10 \x01(\bR\n" +
 	"checkpoint\x12\x12\n" +
-	"\x04size\x18\x11 \x01(\x04R\x04size\"\xe6\x01\n" +
+	"\x04size\x18\x11 \x01(\x04R\x04size\x12\x1b\n" +
+	"\tactor_tag\x18\x12 \x01(\x06R\bactorTag\"\xe6\x01\n" +
 	"\rSnapshotEdges\x12-\n" +
 	"\x05edges\x18\x01 \x03(\v2\x17.eggs.wire.SnapshotEdgeR\x05edges\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x12\n" +

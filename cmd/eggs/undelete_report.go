@@ -132,6 +132,9 @@ func (r *undeleteReport) endPath(ctx context.Context, p string, report undelete.
 	case last.Version.Target.IsDir():
 		r.o.say("%s was restored empty: -r restores its contents", quoted(p))
 	}
+	if err != nil && r.last.Below && r.tree.IsFatal(err) && ctx.Err() == nil {
+		r.o.warn("%s: stopped after this error, so more entries may be missing: run it again to go on", quoted(p))
+	}
 	r.offerEvents(p, report)
 	r.offerVersions(p, report.Versions)
 }

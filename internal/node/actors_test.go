@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/memcluster"
@@ -36,6 +37,15 @@ func checkActors(t *testing.T, n *Node) {
 		require.NoError(t, err)
 		if !strings.Contains(fmt.Sprint(events), "set policy snapshot=inherit on /actors") {
 			t.Errorf("%s gets the events %v", viewer, events)
+		}
+		tags := map[uint64]bool{}
+		listed, err := private.MaintenanceOf(c).Versions().Dir(dir).Versions(t.Context(), "d")
+		require.NoError(t, err)
+		for _, v := range listed {
+			tags[v.ActorTag] = true
+		}
+		if viewer != "operator" && len(tags) != len(clients) {
+			t.Errorf("%s can't tell the other actors apart: %v", viewer, tags)
 		}
 		for name := range clients {
 			for _, shown := range []string{fmt.Sprint(versions), fmt.Sprint(events)} {

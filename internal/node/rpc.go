@@ -190,7 +190,7 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 			return nil, err
 		}
 		a, err := s.Query(ctx, r)
-		authz.HideActors(ctx, a)
+		authz.HideActors(ctx, n.key, a)
 		return answered(a, err)
 	case *wire.CdcRequest:
 		c := n.replicas.cdc.Load()

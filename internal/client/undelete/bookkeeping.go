@@ -21,12 +21,10 @@ func (n *node) groupOf(v Version, isCompanion bool) group {
 	wasHeld := strings.HasSuffix(name, lockSuffix) && isBrief(v)
 	switch {
 	case n.inGit && mayBeGit:
-		g.part = bookkeeping
+		g.isBookkeeping = true
 	case slices.Contains(removers, g.by.Program):
 	case isCompanion, wasHeld, n.belongsToGateway(name):
-		g.part = bookkeeping
-	case isHidden && (v.Changed || wasMoved(v)):
-		g.part = hiddenEdits
+		g.isBookkeeping = true
 	}
 	return g
 }

@@ -45,6 +45,7 @@ func (s *scene) now() eggs.Time { return eggs.TimeOf(time.Now()) }
 //	-f              removes a file or an empty directory
 //	!f              erases the newest old version of a name, as a budget does
 //	f>g             renames
+//	f^g             makes a hard link
 //	5s              waits
 //	@name           marks the time
 //
@@ -73,6 +74,9 @@ func (s *scene) step(ctx context.Context, step string) error {
 	if name, text, ok := strings.Cut(step, "="); ok {
 		return s.write(ctx, name, text)
 	}
+	if file, link, ok := strings.Cut(step, "^"); ok {
+		return fsys.Link(file, link)
+	}
 	if from, to, ok := strings.Cut(step, ">"); ok {
 		return fsys.Rename(from, to)
 	}
@@ -98,7 +102,11 @@ func (s *scene) write(ctx context.Context, target, text string) error {
 	if err != nil {
 		return err
 	}
-	w, err := s.c.Create(ctx, dir.ID, path.Base(p), client.CreateOptions{Mode: 0o644, Mtime: s.now()})
+	in, name := dir.ID, path.Base(p)
+	if e, _ := s.c.Lookup(ctx, in, name); p != target && e.Anchor != 0 {
+		in, name = e.Anchor, eggs.AnchorName
+	}
+	w, err := s.c.Create(ctx, in, name, client.CreateOptions{Mode: 0o644, Mtime: s.now()})
 	if err != nil {
 		return err
 	}

@@ -59,6 +59,14 @@ func (m *macKey) check(mac []byte, letter byte, fields ...uint64) bool {
 	return ok
 }
 
+// Tag returns a number that is equal for equal texts on all nodes, and tells nothing else about them. It needs the
+// cluster's own key.
+func (k *Key) Tag(text []byte) uint64 {
+	sum := sha256.Sum256(text)
+	first, second := binary.LittleEndian.Uint64(sum[:]), binary.LittleEndian.Uint64(sum[8:])
+	return binary.LittleEndian.Uint64(k.now.Load().secrets[0].cookie.make('t', first, second))
+}
+
 // Cookie returns the proof that its holder made the file under construction. Only the cluster's own key can.
 func (k *Key) Cookie(file eggs.InodeID) []byte {
 	r := k.now.Load()

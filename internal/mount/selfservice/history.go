@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"math"
 	"strings"
 
@@ -23,9 +24,14 @@ const (
 	pageBytes = mountctl.MaxValue - 8<<10
 	// edgesPerRequest are about those of a page of deleted files.
 	edgesPerRequest = 500
+	// maxEntryPages of current entries end a page too, so that a call in a large directory returns within a second.
+	maxEntryPages = 50
 )
 
 var errEnough = errors.New("the rest is not needed")
+
+// tagSeed keeps users from finding out which program has a history.Item.ActorTag.
+var tagSeed = maphash.MakeSeed()
 
 // position orders the versions in a directory. As a cursor it is "HASH.END", and stays valid while they are collected.
 type position struct{ hash, end uint64 }
@@ -68,9 +74,11 @@ func (s *Service) history(ctx context.Context, q Question, cursor string, oneNam
 	if oneName {
 		err = p.addNameAfter(ctx, before)
 	} else {
-		err = s.source.PastAfter(ctx, q.Dir, before, edgesPerRequest, func(versions []client.Version) error {
-			return p.add(ctx, versions)
-		})
+		add := func(versions []client.Version) error { return p.add(ctx, versions) }
+		var next uint64
+		if next, err = s.source.HistoryAfter(ctx, q.Dir, before, edgesPerRequest, s.entryPages, add); next != 0 {
+			p.page.Next = fmt.Sprint(next, ".", uint64(math.MaxUint64))
+		}
 	}
 	if err == errEnough {
 		err = nil
@@ -152,6 +160,7 @@ func (p *historyPage) showActor(ctx context.Context, item *history.Item) (err er
 		return nil
 	}
 	if !a.HasUID || a.UID != p.User.UID {
+		item.ActorTag = maphash.Comparable(tagSeed, *a)
 		a.Program, a.Job = "", ""
 	}
 	if p.keys == nil && a.Key != 0 {

@@ -45,6 +45,11 @@ type source interface {
 	ItemsOf(versions []client.Version, current bool) iter.Seq2[history.Item, *client.Version]
 	// PastAfter is Client.Past for the names whose hashes follow after, with about limit edges in a request.
 	PastAfter(ctx context.Context, dir eggs.InodeID, after uint64, limit uint32, f func([]client.Version) error) error
+	// HistoryAfter is PastAfter with the versions of linked files. For those it reads up to maxPages of entries.
+	// If that was not all, it has covered the hashes up to next.
+	HistoryAfter(
+		ctx context.Context, dir eggs.InodeID, after uint64, limit uint32, maxPages int, f func([]client.Version) error,
+	) (next uint64, err error)
 	// SubdirectoriesAfter returns one page of the names of Client.Subdirectories.
 	SubdirectoriesAfter(ctx context.Context, dir eggs.InodeID, after uint64, limit uint32) (
 		names []string, next uint64, end bool, err error)
@@ -55,6 +60,8 @@ type Service struct {
 	source source
 	client *client.Client
 	past   *past.Checker
+
+	entryPages int // see maxEntryPages
 }
 
 // New returns the service of a client, or nil unless that is a *client.Client or embeds one.
@@ -63,7 +70,7 @@ func New(c private.Client, checker *past.Checker) *Service {
 	if !ok {
 		return nil
 	}
-	return &Service{s, s.Client(), checker}
+	return &Service{s, s.Client(), checker, maxEntryPages}
 }
 
 // Question says who asks about which directory.

@@ -103,3 +103,31 @@ func TestRefusals(t *testing.T) {
 		t.Errorf("%d refusals, the first %d times; another user has %d", len(got), got[0].Count, len(r.Of(2)))
 	}
 }
+
+// TestHistoryOfLinks: a linked file changes without an edge of its name, and was in no history. Reading the current
+// entries for that pauses between pages, and goes on where it has stopped.
+func TestHistoryOfLinks(t *testing.T) {
+	_, c, s := newService(t)
+	file := memcluster.Put(t, c, eggs.Root, "a", 1)
+	for _, name := range []string{"b", "c"} {
+		_, err := c.Link(t.Context(), eggs.Root, "a", eggs.Root, name)
+		require.NoError(t, err)
+	}
+	e, err := c.Lookup(t.Context(), eggs.Root, "a")
+	require.NoError(t, err)
+	memcluster.Put(t, c, e.Anchor, eggs.AnchorName, 2)
+	for i := range 1100 {
+		memcluster.Put(t, c, eggs.Root, fmt.Sprint(i), 0)
+	}
+	s.entryPages = 1
+	items, pages := readPages[history.Item](t, s, mountctl.HistoryAttr, "")
+	var names []string
+	for _, v := range items {
+		if v.Target == file && v.State == history.Replaced {
+			names = append(names, string(v.Name))
+		}
+	}
+	if slices.Sort(names); !slices.Equal(names, []string{"a", "b", "c"}) || pages != 2 {
+		t.Errorf("%d pages have the old version under %q", pages, names)
+	}
+}

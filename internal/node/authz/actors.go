@@ -72,11 +72,13 @@ func MaySee(ctx context.Context, a *wire.Actor) bool {
 	return !wire.Guarded(ctx) || a.GetKey() != 0 && a.GetKey() == uint64(IdentityOf(ctx).Key)
 }
 
-// HideActors removes from an answer the actors that the peer of a handler's context may not see.
-func HideActors(ctx context.Context, answer *wire.ShardAnswer) {
+// HideActors replaces by tags the actors in an answer that the peer of a handler's context may not see. So undelete
+// can still tell the work of two programs apart.
+func HideActors(ctx context.Context, key *auth.Key, answer *wire.ShardAnswer) {
 	for _, e := range answer.GetListSnapshots().GetEdges() {
 		if e.Actor != nil && !MaySee(ctx, e.Actor) {
-			e.Actor = nil
+			text, _ := e.Actor.MarshalVT() // it has no field that can fail
+			e.Actor, e.ActorTag = nil, key.Tag(text)
 		}
 	}
 }

@@ -42,10 +42,10 @@ func (Tree) Existing(_ context.Context, p string) (undelete.Dir, error) {
 	return &Dir{path: p, live: p}, nil
 }
 
-// IsFatal reports false for a missing permission, since each entry has its own.
+// IsFatal reports false for a missing permission and for a quota, which other entries may not meet.
 func (Tree) IsFatal(err error) bool {
 	switch eggs.KindOf(err) {
-	case eggs.Quota, eggs.NoSpace, eggs.Timeout, eggs.Unavailable:
+	case eggs.NoSpace, eggs.Timeout, eggs.Unavailable:
 		return true
 	}
 	return errors.Is(err, ErrOldMount) || errors.Is(err, errNoAnswer)
