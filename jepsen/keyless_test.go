@@ -158,6 +158,7 @@ func usersGuide(l login) {
 		"eggs undelete report.pdf":                     {"cat report.pdf", "\npdf\n"},
 		"eggs undelete --as notes.old notes":           {"cat notes.old notes", "\nold\nnew\n"},
 		"eggs undelete -r results":                     {"cat results/sub/r", "\nr\n"},
+		"eggs undelete -r --dry-run results":           {"", "0 entries would be restored"},
 		"ls .snapshot/3h/":                             {"", "report.pdf"},
 		"cp -a .snapshot/3h/results results.old":       {"diff -r results results.old", "^$"},
 		"ls .snapshot":                                 {"", "1h"},
@@ -245,7 +246,7 @@ func undeleteWithoutKey(l login) {
 		// The journal of a committed transaction must not come back, nor the rest of a failed restore.
 		const commit = "echo >db/d-journal; unlink db/d-journal; "
 		l.ok(owner, "mkdir db; echo >db/d; echo >db/notes; rm db/notes; "+commit+
-			"echo >db/.notes.46QWDZMRX3AF; unlink db/.notes.*; ln -s db via; eggs undelete -r via", "d-journal: not restored")
+			"echo >db/.notes.46QWDZMRX3AF; unlink db/.notes.*; ln -s db via; eggs undelete -r via", "lists 1 more event")
 		l.ok(owner, "ls -A db", "^d\nnotes\n$")
 		l.ok(owner, commit+"echo >db/d-wal; rm db/*; rmdir db; eggs undelete -r db &>/dev/null; ls -A db", "^d\nd-wal\nnotes\n$")
 		l.refused(owner, "eggs undelete never", "no version is kept")

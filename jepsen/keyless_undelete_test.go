@@ -74,7 +74,7 @@ func whoOnAnotherMachine(l login) {
 // inRemovedDirectory: a user notices her mistake in a shell whose directory is gone.
 func inRemovedDirectory(l login) {
 	for _, l := range []login{l, l.withKey()} {
-		l.ok(owner, `mkdir -p d/e; cd d/e; echo 1 >f; rm -r ../../d; eggs undelete -r .; cd "$PWD"; cat f; rm f`,
+		l.ok(owner, `mkdir -p d/e; cd d/e; echo 1 >f; rm -r ../../d; eggs undelete -r .; cd "$PWD"; cat f; rm f; sleep 1.1`,
 			"was removed", "\n1\n$")
 	}
 }

@@ -33,7 +33,7 @@ var errNoAnswer = errors.New("past times, snapshots and mounts for NFS answer on
 var kinds = map[unix.Errno]eggs.Kind{
 	unix.ENOENT: eggs.NotExist, unix.EEXIST: eggs.Exist, unix.ENOTDIR: eggs.NotDir, unix.EISDIR: eggs.IsDir,
 	unix.EACCES: eggs.Permission, unix.EPERM: eggs.Permission, unix.EROFS: eggs.ReadOnly, unix.EDQUOT: eggs.Quota,
-	unix.ENOSPC: eggs.NoSpace, unix.ETIMEDOUT: eggs.Timeout, unix.ENOTCONN: eggs.Unavailable,
+	unix.ENOSPC: eggs.NoSpace, unix.ETIMEDOUT: eggs.Timeout, unix.ENOTCONN: eggs.Unavailable, unix.EIO: eggs.IO,
 }
 
 // Error is the failure of an operation on a path that the user has named.
