@@ -108,7 +108,7 @@ func checkLossesFinal(facts *wire.Facts, routes *wire.Routes) error {
 	var away []string
 	for _, d := range facts.GetDisks() {
 		id := eggs.DiskID(d.Id)
-		if !d.Retired && !d.Replaced && topology.State(id, false) != safety.Good {
+		if !safety.GivenUp(d) && topology.State(id, false) != safety.Good {
 			away = append(away, display.ShortID(id))
 		}
 	}

@@ -99,6 +99,7 @@ func TestLossesAreFinal(t *testing.T) {
 		{"the restore is not confirmed", &wire.DiskFact{Id: 7, Node: 1}, -2, false},
 		{"a node is down", &wire.DiskFact{Id: 8, Node: 2}, 0, false},
 		{"a disk is unplugged", &wire.DiskFact{Id: 8, Node: 1, Absent: true}, 0, false},
+		{"a new disk has its path", &wire.DiskFact{Id: 8, Node: 1, Absent: true, Replaced: true}, 0, false},
 		{"a disk is given up", &wire.DiskFact{Id: 8, Node: 1, Retired: true}, 0, true},
 	} {
 		err := checkLossesFinal(&wire.Facts{Disks: []*wire.DiskFact{x.disk}, RetireAfterNs: x.retireAfter}, routes)

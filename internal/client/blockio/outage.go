@@ -162,7 +162,9 @@ func (c *Client) OpensSoon(ctx context.Context, d eggs.DiskID) bool {
 }
 
 // isClosed reports whether a disk has been taken out of use for new blocks. f may be nil.
-func isClosed(f *wire.DiskFact) bool { return safety.GivenUp(f) || f.GetNoWrite() || f.GetDraining() }
+func isClosed(f *wire.DiskFact) bool {
+	return safety.GivenUp(f) || f.GetReplaced() || f.GetNoWrite() || f.GetDraining()
+}
 
 // Pause pauses before a transfer is repeated on disks that were unreachable or busy. It returns false if ctx is done.
 func (o *Outage) Pause(ctx context.Context, cause error) bool { return o.retry(ctx, true, cause) }

@@ -21,9 +21,9 @@ type Topology struct {
 	Digest  uint64                 // of the places of all disks; 0: unknown
 }
 
-// GivenUp reports whether an operator has retired or replaced a disk. Nothing else makes a disk lost: any other disk
-// may return, however long it has been away, and whether or not its node runs (docs/adr/0070).
-func GivenUp(d *wire.DiskFact) bool { return d.GetRetired() || d.GetReplaced() }
+// GivenUp reports whether an operator has retired a disk. Nothing else makes a disk lost: any other disk may return,
+// however long it has been away, and even if a new disk has its path (docs/adr/0070).
+func GivenUp(d *wire.DiskFact) bool { return d.GetRetired() }
 
 // NewTopology reads the cluster's facts and one node's routes. A retired disk that a node serves can be read, so it is
 // not gone.
@@ -46,7 +46,7 @@ func NewTopology(facts *wire.Facts, routes *wire.Routes) Topology {
 	for _, d := range facts.GetDisks() {
 		id := eggs.DiskID(d.Id)
 		t.Nodes[id] = eggs.NodeID(d.Node) // all nodes agree on the facts, also while a disk moves
-		if d.Draining || GivenUp(d) {
+		if d.Draining || d.Replaced || GivenUp(d) {
 			t.Leaving[id] = true
 		}
 		switch {
