@@ -225,21 +225,29 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 			}
 			want := blockio.Demand{Class: u.class, BlockSize: uint64(u.enc.Layout.BlockSize()), Refused: u.refused}
 			if !u.hard() || !u.outage.RetryWrite(ctx, want, err) {
-				return nil, u.explainShortage(err)
+				return nil, u.explainShortage(ctx, err)
 			}
 			failed = u.refused // the others may be back
 		default:
 			select {
 			case <-ctx.Done():
-				return nil, u.explainShortage(err)
+				return nil, u.explainShortage(ctx, err)
 			case <-time.After(noSpaceWait):
 			}
 		}
 	}
 }
 
-// explainShortage returns the leader's error of Kind NoSpace, unless the span only lacks disks that did not answer it.
-func (u *spanUpload) explainShortage(noSpace error) error {
+// explainShortage returns the leader's error of Kind NoSpace, unless the span only lacks disks that are away, or did
+// not answer it.
+func (u *spanUpload) explainShortage(ctx context.Context, noSpace error) error {
+	var broken []eggs.DiskID
+	if !u.hard() { // otherwise it has waited for them, and they may be back
+		broken = u.broken
+	}
+	if err := u.file.c.blocks.CheckServed(ctx, u.class, broken); err != nil {
+		return err
+	}
 	answered := slices.Concat(u.refused, u.broken)
 	silent := slices.DeleteFunc(slices.Clone(u.left), func(d eggs.DiskID) bool { return slices.Contains(answered, d) })
 	others := u.usableDisks(u.left)

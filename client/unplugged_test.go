@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -105,7 +106,7 @@ func TestTimeoutCoversUnpluggedDisks(t *testing.T) {
 			read, written := e.unplug(e.ClientWith(client.Options{Timeout: time.Minute}))
 			e.set("absent")
 			time.Sleep(30 * time.Second)
-			wantKind(t, <-written, eggs.NoSpace)
+			wantKind(t, <-written, eggs.BadDisk)
 			if returns {
 				e.answer(nil)
 				e.set("")
@@ -148,6 +149,24 @@ func TestFullDisksBesideAbsentOnes(t *testing.T) {
 			case <-time.After(time.Minute):
 				e.set("")
 				t.Error("the write has waited for a minute, and then returned", <-written)
+			}
+		})
+	}
+}
+
+// TestWriteWithoutDisks: while all disks were away, a write failed with "no space".
+func TestWriteWithoutDisks(t *testing.T) {
+	for _, inMap := range []int{0, 3} { // the cluster map lags
+		bubble.Run(t, func(t *testing.T) {
+			e := newEnclosure(t)
+			e.answer(eggs.E("", eggs.BadDisk, "this node does not serve it"))
+			for _, d := range e.Disks()[inMap:] {
+				e.SetDisk(bg, e.operator, d.ID, "absent")
+			}
+			err := writeFile(e.Client(), "new", e.data)
+			wantKind(t, err, eggs.BadDisk)
+			if text := err.Error(); !strings.Contains(text, "6 of 6 disks are away") {
+				t.Error(text)
 			}
 		})
 	}

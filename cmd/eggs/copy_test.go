@@ -166,6 +166,7 @@ func TestCopyEndsEarly(t *testing.T) {
 		"some files":      {[]error{eggs.NotExist, fs.ErrPermission, eggs.Corrupt}, false},
 		"a full disk":     {[]error{fmt.Errorf("write: %w", syscall.ENOSPC)}, true},
 		"a full cluster":  {[]error{eggs.NoSpace}, true},
+		"no disks":        {slices.Repeat([]error{eggs.BadDisk}, maxUnreachable), true},
 		"a dead cluster":  {slices.Repeat([]error{silent}, maxUnreachable), true},
 		"some dead nodes": {slices.Repeat(append(slices.Repeat([]error{silent}, maxUnreachable-1), nil), 3), false},
 	} {

@@ -15,8 +15,8 @@ import (
 	"eggsfs/internal/display"
 )
 
-// maxUnreachable is how many things may fail one after the other because no node answers, each after --timeout, before
-// the rest is abandoned: more than run concurrently.
+// maxUnreachable is how many things may fail one after the other because no node answers, each after --timeout, or
+// because disks are away, before the rest is abandoned: more than run concurrently.
 const maxUnreachable = 64
 
 // failures prints what went wrong with some of many things as soon as it does: a list of all could fill the memory.
@@ -61,7 +61,7 @@ func (f *failures) Add(ctx context.Context, err error) {
 	}
 	f.printLocked("eggs: " + userMessage(err))
 	switch eggs.KindOf(err) {
-	case eggs.Unavailable, eggs.Timeout, eggs.NotLeader:
+	case eggs.Unavailable, eggs.Timeout, eggs.NotLeader, eggs.BadDisk:
 		if f.silent++; f.silent >= maxUnreachable {
 			f.stop(err)
 		}

@@ -3,6 +3,7 @@ package blockio
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -152,6 +153,27 @@ func (o *Outage) RetryWrite(ctx context.Context, want Demand, cause error) bool 
 	}
 	_, enough := want.Class.Parity.Fit(usable + away)
 	return enough && o.retry(ctx, away > 0, cause)
+}
+
+// CheckServed fails with Kind BadDisk if so many disks are away that the others could not store a span of a class,
+// however much free space they had. broken have answered with Kind BadDisk, which the cluster map may not show yet.
+func (c *Client) CheckServed(ctx context.Context, class eggs.SpanClass, broken []eggs.DiskID) error {
+	facts, cluster := c.diskFacts(ctx), c.rpc.Map()
+	var served, away int
+	for id, f := range facts {
+		switch {
+		case isClosed(f), class.Class != eggs.ClassAny && uint8(f.Class) != class.Class:
+		case cluster.Reachable(id) && !slices.Contains(broken, id):
+			served++
+		default:
+			away++
+		}
+	}
+	if _, enough := class.Parity.Fit(served); enough || away == 0 {
+		return nil
+	}
+	return eggs.E("client.Write", eggs.BadDisk, fmt.Sprintf("%d of %d disks are away or failing, which leaves too "+
+		"few for a span of %s: 'eggs status' names them", away, served+away, class.Parity))
 }
 
 // OpensSoon reports whether a disk that has free space but is not writable will accept blocks without an operator. A

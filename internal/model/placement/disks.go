@@ -244,6 +244,9 @@ func (t *Table) shortage(want Want) error {
 			available++
 		}
 	}
+	if missing := int(t.routes.GetMemberDisks()) - len(t.disks); missing > 0 {
+		excluded["not served"] = missing
+	}
 	need := fmt.Sprintf("a span of %s needs %d disks", want.Parity, want.Parity.Blocks())
 	if len(want.Apart) > 0 {
 		need = fmt.Sprintf("%d more blocks of a span need as many disks beside those that have the others",

@@ -238,3 +238,11 @@ func TestChooseLeavesOut(t *testing.T) {
 		t.Fatalf("one disk for two blocks: %v", err)
 	}
 }
+
+// TestShortageCountsUnservedDisks: the map omits disks that are away, so the error gave no reason.
+func TestShortageCountsUnservedDisks(t *testing.T) {
+	_, err := new(Chooser).Choose(&wire.Routes{MemberDisks: 6}, Want{Parity: eggs.Parity{D: 4, P: 2}}, nil)
+	if eggs.KindOf(err) != eggs.NoSpace || !strings.Contains(err.Error(), "6 not served") {
+		t.Error(err)
+	}
+}
