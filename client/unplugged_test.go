@@ -171,3 +171,22 @@ func TestWriteWithoutDisks(t *testing.T) {
 		})
 	}
 }
+
+// TestWaitingReadFetchesNothing: a read that lacked disks fetched the remaining blocks again each second.
+func TestWaitingReadFetchesNothing(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		e := newEnclosure(t)
+		id := put(t, e.operator, eggs.Root, "one span", e.data[:30_000])
+		for _, d := range e.Disks()[:3] {
+			e.SetDisk(bg, e.operator, d.ID, "absent")
+		}
+		c, read := e.ClientWith(client.Options{Timeout: client.NoTimeout}), make(chan error, 1)
+		go func() { _, err := contentOf(c, id); read <- err }()
+		time.Sleep(10 * time.Second)
+		if n := c.Counters().BytesGot; n > 0 || len(read) > 0 {
+			t.Errorf("%d bytes were fetched, and %d reads have ended", n, len(read))
+		}
+		e.set("")
+		must(t, <-read)
+	})
+}

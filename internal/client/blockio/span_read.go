@@ -101,7 +101,11 @@ func (sr *SpanRead) Read(ctx context.Context, dst []byte, off int64) error {
 	if off == 0 && int64(len(dst)) == sr.span.Size {
 		sr.pageSums = make([]byte, len(dst)/eggs.PageSize*4)
 	}
-	missing := sr.readData(ctx, sr.wanted())
+	want := sr.wanted()
+	if err := sr.checkReachable(want); err != nil {
+		return err
+	}
+	missing := sr.readData(ctx, want)
 	if ctx.Err() != nil && len(missing) > 0 {
 		return rpc.TimeoutError(ctx, false, nil)
 	}
@@ -115,6 +119,34 @@ func (sr *SpanRead) Read(ctx context.Context, dst []byte, off int64) error {
 		return sr.salvage(ctx)
 	}
 	return nil
+}
+
+// checkReachable fails if the cluster map shows that a wanted block is away, and that too few others are left to
+// reconstruct it. A read that waits for disks would otherwise fetch those others at each attempt.
+func (sr *SpanRead) checkReachable(want []piece) error {
+	cluster, certs := sr.c.rpc.Map(), sr.span.Certs
+	isAway := func(q piece) bool { return !cluster.Reachable(diskOf(certs[q.block])) }
+	if !slices.ContainsFunc(want, isAway) {
+		return nil
+	}
+	lacking := int(sr.span.Layout.Parity.D)
+	for _, cert := range certs {
+		if cluster.Reachable(diskOf(cert)) {
+			lacking--
+		}
+	}
+	if lacking <= 0 {
+		return nil
+	}
+	for b, cert := range certs {
+		r := diskRequest{op: "GetBlock", disk: diskOf(cert)}
+		if !cluster.Reachable(r.disk) {
+			sr.bad[b] = r.wrap(eggs.Unavailable, errors.New("no node serves this disk now"))
+		} else if slices.Contains(sr.span.Damaged, cert.Block) { // so that nobody waits for a span that is lost
+			sr.bad[b] = r.wrap(eggs.Corrupt, errors.New("the block is marked as damaged"))
+		}
+	}
+	return sr.tooFewBlocks(lacking)
 }
 
 // checksum returns that of dst, which holds the whole span. Pages that were verified are not read a second time.
