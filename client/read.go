@@ -62,7 +62,12 @@ type reader struct {
 }
 
 func (r reader) ReadAt(p []byte, off int64) (int, error) {
-	n, err := r.Reader.ReadAt(p, off)
+	return r.ReadAtContext(context.Background(), p, off)
+}
+
+// ReadAtContext is ReadAt that ends with ctx, for mounts.
+func (r reader) ReadAtContext(ctx context.Context, p []byte, off int64) (int, error) {
+	n, err := r.ReadInto(ctx, p, off, nil)
 	r.load.AddRead(n)
 	return n, err
 }
@@ -128,8 +133,14 @@ var _ Viewer = reader{}
 
 // View implements Viewer.
 func (r reader) View(p []byte, off int64) (*View, error) {
+	return r.ViewContext(context.Background(), p, off)
+}
+
+// ViewContext is View that ends with ctx, for mounts.
+func (r reader) ViewContext(ctx context.Context, p []byte, off int64) (*View, error) {
 	v := &View{}
-	if err := r.ReadView(&v.lent, p, off); err != nil {
+	if _, err := r.ReadInto(ctx, p, off, &v.lent); err != nil && err != io.EOF {
+		v.Release()
 		return nil, err
 	}
 	v.Slices = v.lent.Slices

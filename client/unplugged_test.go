@@ -1,8 +1,11 @@
 package client_test
 
 import (
+	"bytes"
+	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"eggsfs/client"
@@ -188,5 +191,63 @@ func TestWaitingReadFetchesNothing(t *testing.T) {
 		}
 		e.set("")
 		must(t, <-read)
+	})
+}
+
+// TestCanceledReadLeavesOthers: only its reader's Close ended a read that waited for disks. The first read of a small
+// file fetches it for all others, which must not get its error.
+func TestCanceledReadLeavesOthers(t *testing.T) {
+	for _, size := range []int{50_000, 300_000} { // with and without a shared chunk
+		bubble.Run(t, func(t *testing.T) {
+			e, want := newEnclosure(t), content(size)
+			id := put(t, e.operator, eggs.Root, "f", want)
+			e.set("absent")
+			r, err := e.ClientWith(client.Options{Timeout: client.NoTimeout}).Open(bg, id)
+			must(t, err)
+			defer r.Close()
+			start := func(ctx context.Context, p []byte) chan error {
+				done := make(chan error, 1)
+				go func() { _, err := r.(contextReader).ReadAtContext(ctx, p, 0); done <- err }()
+				synctest.Wait()
+				return done
+			}
+			ctx, cancel := context.WithCancel(bg)
+			got := make([]byte, 100)
+			first, live, last := start(ctx, make([]byte, 100)), start(bg, got), start(ctx, make([]byte, 100))
+			cancel()
+			wantKind(t, <-first, eggs.Canceled)
+			wantKind(t, <-last, eggs.Canceled)
+			e.set("")
+			if err := <-live; err != nil || !bytes.Equal(got, want[:100]) {
+				t.Errorf("the other read of %d bytes is wrong: %v", size, err)
+			}
+		})
+	}
+}
+
+type contextReader interface {
+	ReadAtContext(ctx context.Context, p []byte, off int64) (int, error)
+}
+
+// TestPrefetchEndsDuringOutage: a file that was fetched ahead of a program waited for its disks without limit.
+func TestPrefetchEndsDuringOutage(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		e := newEnclosure(t)
+		c := e.ClientWith(client.Options{Timeout: client.NoTimeout, Lease: true})
+		data := content(300_000)
+		id := put(t, e.operator, eggs.Root, "f", data)
+		for range 2 { // files are being read whole
+			wantContent(t, c, id, data)
+		}
+		e.set("absent")
+		c.Anticipate(id)
+		time.Sleep(5 * time.Second)
+		if !c.Stalled() {
+			t.Fatal("no prefetch waits")
+		}
+		time.Sleep(time.Minute)
+		if c.Stalled() {
+			t.Error("the prefetch still waits")
+		}
 	})
 }

@@ -12,8 +12,9 @@
 //
 // A request waits for the cluster as long as the client does, which may be without limit. Only mounting and statfs(2)
 // always have one. When the process of a waiting request is dying, a request that changes nothing is canceled
-// (interrupt.go). Any other is answered with EINTR and goes on in the background (requests.go, killable.go). A kernel
-// that limits the age of requests aborts the connection instead, of which Mount warns (request_timeout.go).
+// (interrupt.go). Any other is answered with EINTR and goes on in the background (requests.go, killable.go). A read
+// then stops waiting for blocks, as does read-ahead whose thread has exited. A kernel that limits the age of requests
+// aborts the connection instead, of which Mount warns (request_timeout.go).
 //
 // The kernel has a limited number of slots for read-ahead, writeback and RELEASE. So none of these handlers may wait
 // for the kernel to read or write pages. RELEASE is answered before its work begins (release.go).

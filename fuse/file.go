@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"context"
 	"math"
 	"slices"
 	"time"
@@ -97,8 +98,13 @@ func (f *fileSystem) replyOpen(out *gofuse.OpenOut, in *gofuse.InHeader, flags u
 	out.Fh = f.handles.add(opened)
 }
 
-// Read checks the gate after the read, too, because the shutdown does not wait for reads before it frees a file.
-func (f *fileSystem) Read(cancel <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.ReadResult, gofuse.Status) {
+// isForPages reports whether a read fills the page cache. Only a direct read has an owner.
+func isForPages(in *gofuse.ReadIn) bool { return in.ReadFlags&gofuse.READ_LOCKOWNER == 0 }
+
+// read checks the gate after the read, too, because the shutdown does not wait for reads before it frees a file.
+func (f *fileSystem) read(
+	ctx context.Context, cancel <-chan struct{}, in *gofuse.ReadIn, buf []byte,
+) (gofuse.ReadResult, gofuse.Status) {
 	if f.gate.closed.Load() {
 		return nil, refused
 	}
@@ -110,7 +116,7 @@ func (f *fileSystem) Read(cancel <-chan struct{}, in *gofuse.ReadIn, buf []byte)
 	if err := f.use(h); err != nil {
 		return nil, statusOf(err)
 	}
-	forPages := in.ReadFlags&gofuse.READ_LOCKOWNER == 0 // only a direct read has an owner
+	forPages := isForPages(in)
 	if forPages && f.config.DirectIO && h.file.MustNotBeMapped() {
 		return nil, gofuse.EIO // the kernel has accepted the mapping, and now ends its first use with SIGBUS
 	}
@@ -119,7 +125,7 @@ func (f *fileSystem) Read(cancel <-chan struct{}, in *gofuse.ReadIn, buf []byte)
 			return nil, statusOf(err)
 		}
 	}
-	n, view, err := h.file.ReadFor(callerOf(&in.InHeader, false), buf, int64(in.Offset))
+	n, view, err := h.file.ReadFor(ctx, callerOf(&in.InHeader, false), buf, int64(in.Offset))
 	var result gofuse.ReadResult = viewResult{view}
 	if view == nil {
 		result = gofuse.ReadResultData(buf[:n])

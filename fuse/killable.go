@@ -253,10 +253,15 @@ func (k killable) RemoveXAttr(c <-chan struct{}, in *gofuse.InHeader, name strin
 	return k.fileSystem.RemoveXAttr(c, in, name)
 }
 
+// Read stops waiting when its thread will never see the result.
 func (k killable) Read(c <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.ReadResult, gofuse.Status) {
-	r := k.requests.begin(&in.InHeader, transfers(in.Fh))
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	o := transfers(in.Fh)
+	o.cancel, o.fillsPages = cancel, isForPages(in)
+	r := k.requests.begin(&in.InHeader, o)
 	defer k.requests.end(r, nil)
-	result, st := k.fileSystem.Read(c, in, buf)
+	result, st := k.read(ctx, c, in, buf)
 	if st.Ok() {
 		r.load.Read = uint64(result.Size())
 	}
@@ -332,7 +337,7 @@ func (k killable) SetLkw(c <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 		}
 	}()
 	o := changes(handleOf, in.Fh)
-	o.cancel = cancel
+	o.cancel, o.awaitsLock = cancel, true
 	defer k.track(&in.InHeader, o)()
 	return k.fileSystem.SetLkw(ctx.Done(), in)
 }

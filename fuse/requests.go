@@ -74,7 +74,9 @@ type order struct {
 	writesBack uint64 // whose pages it writes back
 	locks      uint64 // whose inode lock the kernel holds for it, without holding back writeback
 
-	cancel func() // called when it is abandoned; may be nil
+	cancel     func() // called when it is abandoned; may be nil
+	fillsPages bool   // it reads for the page cache, and has a cancel
+	awaitsLock bool   // it may wait for another program's file lock
 }
 
 // request is a request of the kernel that is in progress.
@@ -174,6 +176,22 @@ func (t *requests) olderThan(age time.Duration) (list []*request, busy bool) {
 	return list, len(t.active)+len(t.abandoned) > 0
 }
 
+// endIfUnwanted ends a request whose thread will never see the result.
+//
+// A thread does not wait for its read-ahead when it exits. Each such request keeps its file open, and occupies one of
+// the kernel's Config.MaxBackground slots, which the reads of all files need. No program sees the failure of
+// read-ahead: one that waits for these pages then requests them itself. In contrast, the result of an asynchronous
+// direct read may go to another thread.
+func (t *requests) endIfUnwanted(r *request) {
+	switch {
+	case r.thread == 0: // it is in another pid namespace
+	case r.fillsPages && procfs.Exited(r.thread):
+		r.cancel()
+	case procfs.Doomed(r.thread):
+		t.abandon(r)
+	}
+}
+
 // abandon answers a request with EINTR, unless its handler has returned.
 func (t *requests) abandon(r *request) {
 	forget := t.procs.Remember(r.thread, r.opens) // a file that its program never got must not replace another one
@@ -234,9 +252,7 @@ func (m *Mounted) watchRequests() {
 			break
 		}
 		for _, r := range waiting {
-			if r.thread != 0 && procfs.Doomed(r.thread) {
-				f.requests.abandon(r)
-			}
+			f.requests.endIfUnwanted(r)
 		}
 	}
 	_ = f.shutdown() // Unmount returns the error

@@ -216,3 +216,48 @@ func TestKilledDuringChangeOfContent(t *testing.T) {
 		})
 	}
 }
+
+// TestKilledReaderFreesItsSlot: the kernel's read-ahead for a killed program waited for disks without limit, and kept
+// the slots that the reads of all files need. Programs that wait for the same pages must not see it fail.
+func TestKilledReaderFreesItsSlot(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
+	for name, c := range map[string]struct{ mode, survivor string }{
+		"read":                  {"rb", "f.read()"},
+		"mapping":               {"rb", "mmap.mmap(f.fileno(), 0, prot=mmap.PROT_READ)[:]"},
+		"open for writing, too": {"r+b", "f.read()"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := &outageMount{testMount: newInMemory(t, memcluster.Config{Nodes: 1, Disks: 1})}
+			r.m, r.dir = r.mount(func(c *Config) {
+				hard := r.connect(client.Options{Lease: true, Timeout: client.NoTimeout})
+				r.clients = append(r.clients, hard)
+				c.Client, c.MaxBackground = stalling{r.hook.Wrap(hard), &r.stalled}, 1
+			})
+			r.allowChanges(true)
+			r.ok(r.succeed("f", strings.Repeat("x", 100_000)))
+			r.ok(r.succeed("inline", "intact"))
+			program := "import mmap; f = open('f', '" + c.mode + "')\n" +
+				"signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1]); print(); signal.sigwait([signal.SIGUSR1])\n" +
+				"assert " + c.survivor + " == b'x' * 100000"
+			killed, live := r.start(program), r.start(program)
+			waits := func(c *exec.Cmd) bool {
+				isItsRead := func(q *request) bool { return q.fillsPages && int(q.thread) == c.Process.Pid }
+				return r.m.fs.requests.anyActive(isItsRead)
+			}
+			disk := r.world.Disks()[0].ID
+			r.world.SetDisk(t.Context(), r.api, disk, "absent")
+			defer r.world.SetDisk(t.Context(), r.api, disk, "")
+			r.ok(killed.Process.Signal(syscall.SIGUSR1))
+			r.eventually("the read waits", func() bool { return waits(killed) })
+			r.stalled.Store(true)
+			r.ok(live.Process.Signal(syscall.SIGUSR1))
+			r.kill(killed, syscall.SIGKILL)
+			r.eventually("only the live program's read waits", func() bool { return !waits(killed) && waits(live) })
+			r.shows(r.open("inline", os.O_RDONLY), "intact")
+			r.world.SetDisk(t.Context(), r.api, disk, "")
+			r.ok(live.Wait())
+		})
+	}
+}

@@ -40,7 +40,7 @@ func (f *fileSystem) state() (s mountctl.State) {
 	}
 	slow, _ := f.requests.olderThan(selfservice.SlowCall)
 	for _, r := range slow {
-		if waitsForLock := r.cancel != nil; waitsForLock {
+		if r.awaitsLock {
 			continue
 		}
 		if s.Waiting == 0 || r.since.Before(s.Since) {

@@ -1,6 +1,7 @@
 package fileread
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -32,6 +33,16 @@ func (c *chunk) isReady() bool {
 	}
 }
 
+// await waits until the chunk is ready, or ctx ends.
+func (c *chunk) await(ctx context.Context) error {
+	select {
+	case <-c.ready:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // newChunk adds a chunk that the caller must fill. It returns nil unless reserve bytes of the budget stay free. mu is
 // held.
 func (a *readAhead) newChunk(from, to, reserve int64) *chunk {
@@ -57,19 +68,25 @@ func (a *readAhead) find(from, to int64) (*chunk, int64) {
 	return nil, to
 }
 
-// fill fetches a chunk, with one request for each block.
-func (a *readAhead) fill(c *chunk) {
+// fill fetches a chunk, with one request for each block. If the caller gives up, the fetch goes on in the background,
+// since other reads may be waiting for the chunk.
+func (a *readAhead) fill(caller context.Context, c *chunk) {
 	ctx, cancel := a.r.limit(c.moved.Observe(a.r.ctx))
 	defer cancel()
+	defer context.AfterFunc(caller, cancel)()
 	_, err := a.r.readUncached(ctx, c.buf.Bytes, c.from, readMode{padded: true, stream: c.stream})
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if err != nil && caller.Err() != nil {
+		a.startFill(c)
+		return
+	}
 	a.finish(c, err)
 }
 
 // startFill fetches a chunk in the background. mu is held.
 func (a *readAhead) startFill(c *chunk) {
-	if !a.r.c.rpc.Go(func() { a.fill(c) }) {
+	if !a.r.c.rpc.Go(func() { a.fill(context.Background(), c) }) {
 		a.finish(c, eggs.E("client.ReadAt", eggs.Canceled, "the client is closed"))
 	}
 }

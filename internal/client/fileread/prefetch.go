@@ -98,6 +98,7 @@ func (c *Client) openPrefetched(ctx context.Context, id eggs.InodeID) *Reader {
 }
 
 // expirePrefetched drops the scans that have been idle since that time, and the idle files that no other scan expects.
+// During an outage it drops such files even if their fetches are in progress, since those may wait without limit.
 func (c *Client) expirePrefetched(before time.Time) {
 	active := map[*scan]bool{}
 	for _, s := range c.scans.Values() {
@@ -108,9 +109,11 @@ func (c *Client) expirePrefetched(before time.Time) {
 		}
 	}
 	var old []*Reader
+	stalled := c.rpc.Stalled()
 	c.mu.Lock()
 	for id, p := range c.prefetched {
-		if p.started.Before(before) && !active[p.scan] && p.r.ahead.idleSince(before) {
+		unexpected := p.started.Before(before) && !active[p.scan]
+		if unexpected && (stalled || p.r.ahead.idleSince(before)) {
 			old = append(old, p.r)
 			delete(c.prefetched, id)
 		}

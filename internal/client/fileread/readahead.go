@@ -1,6 +1,7 @@
 package fileread
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,7 +40,7 @@ type piece struct {
 
 // read reads len(p) bytes from off on, chunkSize at a time, so that consumed chunks are freed early. It copies them to
 // p or, if view is not nil, adds their locations to the view.
-func (a *readAhead) read(p []byte, off int64, view *View) (n int, err error) {
+func (a *readAhead) read(caller context.Context, p []byte, off int64, view *View) (n int, err error) {
 	for n < len(p) && err == nil {
 		part, at := p[n:min(len(p), n+chunkSize)], off+int64(n)
 		if a.holes.has(a.r, at, int64(len(part))) {
@@ -50,11 +51,11 @@ func (a *readAhead) read(p []byte, off int64, view *View) (n int, err error) {
 		}
 		pieces, unfilled := a.beginStep(part, at, off+int64(len(p)))
 		if unfilled != nil {
-			a.fill(unfilled)
+			a.fill(caller, unfilled)
 		}
 		for i := 0; i < len(pieces) && err == nil; i++ {
 			var k int
-			k, err = a.readPiece(&pieces[i], view)
+			k, err = a.readPiece(caller, &pieces[i], view)
 			n += k
 		}
 		a.endStep(pieces)
@@ -138,7 +139,7 @@ func (a *readAhead) endStep(pieces []piece) {
 
 // readPiece waits for a chunk without a deadline of its own, since the fetch has one that sees its progress. A view
 // takes over the piece's reference.
-func (a *readAhead) readPiece(q *piece, view *View) (int, error) {
+func (a *readAhead) readPiece(caller context.Context, q *piece, view *View) (int, error) {
 	ctx := a.r.ctx
 	if c := q.chunk; c != nil {
 		if c.isBatch() { // the wait counts towards the timeout of a second attempt
@@ -146,7 +147,9 @@ func (a *readAhead) readPiece(q *piece, view *View) (int, error) {
 			ctx, cancel = c.moved.WithTimeout(ctx, a.r.c.cfg.Timeout)
 			defer cancel()
 		}
-		<-c.ready
+		if err := c.await(caller); err != nil {
+			return 0, err
+		}
 		if c.err == nil {
 			bytes := c.buf.Bytes[q.off-c.from:][:len(q.p)]
 			if view == nil {
@@ -162,6 +165,7 @@ func (a *readAhead) readPiece(q *piece, view *View) (int, error) {
 	}
 	ctx, cancel := a.r.limit(ctx)
 	defer cancel()
+	defer context.AfterFunc(caller, cancel)()
 	n, err := a.r.readUncached(ctx, q.p, q.off, readMode{stream: q.stream})
 	view.own(q.p[:n])
 	return n, err

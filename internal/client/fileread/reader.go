@@ -144,10 +144,13 @@ func (r *Reader) Close() error {
 // ReadAt reads len(p) bytes, or up to the end of the file and io.EOF. No other error is io.EOF, not even when it is
 // unwrapped.
 func (r *Reader) ReadAt(p []byte, off int64) (int, error) {
-	return r.read(p, off, nil)
+	return r.ReadInto(context.Background(), p, off, nil)
 }
 
-func (r *Reader) read(p []byte, off int64, view *View) (int, error) {
+// ReadInto is ReadAt that fails with Kind Canceled when ctx ends. Other reads are not affected: the chunks that they
+// share are fetched until the reader is closed. With an empty view, it uses p only for bytes that are not already in
+// memory. The caller releases the view, also after an error.
+func (r *Reader) ReadInto(ctx context.Context, p []byte, off int64, view *View) (int, error) {
 	if off < 0 {
 		return 0, fail("ReadAt", r.id, eggs.Invalid)
 	}
@@ -158,7 +161,10 @@ func (r *Reader) read(p []byte, off int64, view *View) (int, error) {
 	if int64(len(p)) > r.size-off {
 		p, end = p[:r.size-off], io.EOF
 	}
-	n, err := r.ahead.read(p, off, view)
+	n, err := r.ahead.read(ctx, p, off, view)
+	if err != nil && ctx.Err() != nil {
+		err = &eggs.Error{Kind: eggs.Canceled, Err: ctx.Err()}
+	}
 	if err != nil {
 		return n, fail("ReadAt", r.id, WithoutEOF(err))
 	}

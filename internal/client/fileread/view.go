@@ -1,7 +1,5 @@
 package fileread
 
-import "io"
-
 // View is the result of a zero-copy read. It must be released after use.
 type View struct {
 	Slices [][]byte // in file order
@@ -12,15 +10,6 @@ type View struct {
 type lentChunk struct {
 	from  *readAhead
 	chunk *chunk
-}
-
-// ReadView reads like ReadAt into the empty view v, but uses p only for bytes that are not already in memory.
-func (r *Reader) ReadView(v *View, p []byte, off int64) error {
-	if _, err := r.read(p, off, v); err != nil && err != io.EOF {
-		v.Release()
-		return err
-	}
-	return nil
 }
 
 // Release frees the memory. The slices must not be used any more.

@@ -31,6 +31,16 @@ func Doomed(thread uint32) bool {
 	return killed
 }
 
+// Exited reports whether a thread has certainly exited. Unlike Gone it is false for a thread that /proc hides, and true
+// for a zombie. It does not block.
+func Exited(thread uint32) bool {
+	if syscall.Kill(int(thread), 0) == syscall.ESRCH {
+		return true
+	}
+	status, _ := os.ReadFile(procPath(thread, "/status"))
+	return bytes.Contains(status, []byte("\nState:\tZ"))
+}
+
 // hasFatalSignal reports whether /proc/PID/status shows a pending signal that will terminate the process.
 func hasFatalSignal(status []byte) bool {
 	pending := signalSet(status, "SigPnd:") | signalSet(status, "ShdPnd:")

@@ -1,6 +1,7 @@
 package spool
 
 import (
+	"context"
 	"io"
 
 	"eggsfs/internal/model/share"
@@ -11,6 +12,22 @@ type Base interface {
 	io.ReaderAt
 	io.Closer
 	share.Provider
+}
+
+// contextBase is a Base for one read that can be canceled.
+type contextBase struct {
+	ctx  context.Context
+	base Base
+}
+
+func (c contextBase) ReadAt(p []byte, off int64) (int, error) {
+	type cancelable interface {
+		ReadAtContext(ctx context.Context, p []byte, off int64) (int, error)
+	}
+	if base, ok := c.base.(cancelable); ok {
+		return base.ReadAtContext(c.ctx, p, off)
+	}
+	return c.base.ReadAt(p, off)
 }
 
 // streamBase is what was streamed to a writer, as a Base.

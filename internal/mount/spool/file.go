@@ -1,6 +1,7 @@
 package spool
 
 import (
+	"context"
 	"errors"
 	"io"
 	"sync/atomic"
@@ -345,12 +346,17 @@ func (f *File) Load(most int64) error {
 
 // Read reads into p from off and returns the number of bytes read. A short read at the end of the file is not an error.
 func (f *File) Read(p []byte, off int64) (int, error) {
+	return f.ReadContext(context.Background(), p, off)
+}
+
+// ReadContext is Read that passes ctx to the base, if that has a method ReadAtContext.
+func (f *File) ReadContext(ctx context.Context, p []byte, off int64) (int, error) {
 	if off >= f.size {
 		return 0, nil
 	}
 	p = p[:min(int64(len(p)), f.size-off)]
 	if f.over != nil {
-		return len(p), f.over.read(p, off)
+		return len(p), f.over.readOver(contextBase{ctx, f.over.base}, p, off)
 	}
 	have := p[:max(0, min(int64(len(p)), f.end-off))]
 	clear(p[len(have):])

@@ -219,7 +219,10 @@ func (o *overlay) truncate(size int64) error {
 }
 
 // read fills p. Bytes beyond both the spill file and the base are zeros.
-func (o *overlay) read(p []byte, off int64) error {
+func (o *overlay) read(p []byte, off int64) error { return o.readOver(o.base, p, off) }
+
+// readOver is read with a reader of the base.
+func (o *overlay) readOver(base io.ReaderAt, p []byte, off int64) error {
 	for len(p) > 0 {
 		b := off / blockSize
 		source := o.sourceOf(b)
@@ -228,7 +231,7 @@ func (o *overlay) read(p []byte, off int64) error {
 			to += blockSize
 		}
 		part := p[:min(int64(len(p)), to-off)]
-		if err := o.readPart(part, off, source); err != nil {
+		if err := o.readPart(base, part, off, source); err != nil {
 			return err
 		}
 		p, off = p[len(part):], off+int64(len(part))
@@ -255,7 +258,7 @@ func (o *overlay) sourceOf(b int64) blockSource {
 	return inBase
 }
 
-func (o *overlay) readPart(p []byte, off int64, source blockSource) error {
+func (o *overlay) readPart(base io.ReaderAt, p []byte, off int64, source blockSource) error {
 	if source == inSpillFile {
 		n, err := o.file.ReadAt(p, off)
 		if err != nil && err != io.EOF {
@@ -270,5 +273,5 @@ func (o *overlay) readPart(p []byte, off int64, source blockSource) error {
 		clear(p)
 		return nil
 	}
-	return readFull(o.base, p[:n], off)
+	return readFull(base, p[:n], off)
 }

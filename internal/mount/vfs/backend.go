@@ -66,8 +66,9 @@ type View interface {
 // Writer is what Backend.CreateFile returns.
 type Writer = client.FileWriter
 
-// Reader is what Backend.Open returns.
+// Reader is what Backend.Open returns. A context ends only its own read.
 type Reader interface {
 	client.Reader
-	client.Viewer
+	ReadAtContext(ctx context.Context, p []byte, off int64) (int, error)
+	ViewContext(ctx context.Context, p []byte, off int64) (*client.View, error)
 }

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"sync"
@@ -413,7 +414,7 @@ func (f *file) zero(by origin, off, n int64) error {
 }
 
 // read reads what was written so far.
-func (f *file) read(p []byte, off int64, mayMap bool) (int, error) {
+func (f *file) read(ctx context.Context, p []byte, off int64, mayMap bool) (int, error) {
 	if mayMap {
 		f.io.Lock()
 		f.writers.MayBeMapped()
@@ -424,18 +425,18 @@ func (f *file) read(p []byte, off int64, mayMap bool) (int, error) {
 	if f.ended {
 		return 0, nil
 	}
-	return f.body.Read(p, off)
+	return f.body.ReadContext(ctx, p, off)
 }
 
 // view reads bytes of the published version without a copy. It returns nil for any others.
-func (f *file) view(p []byte, off int64) (*client.View, error) {
+func (f *file) view(ctx context.Context, p []byte, off int64) (*client.View, error) {
 	f.io.RLock()
 	defer f.io.RUnlock()
 	r, isPublished := f.body.Unchanged(off, int64(len(p))).(*lazyReader)
 	if !isPublished || !r.hasViews() || f.ended {
 		return nil, nil
 	}
-	return r.view(p, off)
+	return r.view(ctx, p, off)
 }
 
 // setAttr changes attributes of the open file, and of what was published of it.

@@ -263,7 +263,8 @@ func (w *lockWait) needsWholeFile() bool {
 	}
 	if !w.Flock && w.Start >= sqliteLocksAt && w.End < sqliteLocksAt+sqliteLocksBytes {
 		var head [sqliteVersionAt + 1]byte
-		if n, _ := f.read(head[:], 0, false); n == len(head) && string(head[:len(sqliteMagic)]) == sqliteMagic {
+		n, _ := f.read(f.fs.ctx, head[:], 0, false)
+		if n == len(head) && string(head[:len(sqliteMagic)]) == sqliteMagic {
 			return head[sqliteVersionAt] == sqliteWAL
 		}
 	}

@@ -37,7 +37,7 @@ func (f *changeable) contentMoved(oldSize int64) {
 // lastByte returns the last byte of a file of that size, or nil. io must not be held.
 func (f *file) lastByte(size int64) []byte {
 	last := make([]byte, 1)
-	if n, err := f.read(last, max(size-1, 0), false); size == 0 || n == 0 || err != nil {
+	if n, err := f.read(f.fs.ctx, last, max(size-1, 0), false); size == 0 || n == 0 || err != nil {
 		return nil
 	}
 	return last

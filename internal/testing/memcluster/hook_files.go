@@ -15,6 +15,8 @@ import (
 type clientReader interface {
 	client.Reader
 	client.Viewer
+	ReadAtContext(ctx context.Context, p []byte, off int64) (int, error)
+	ViewContext(ctx context.Context, p []byte, off int64) (*client.View, error)
 	Atime() eggs.Time
 	File() eggs.InodeID
 	Expect(from, to int64)
@@ -154,15 +156,23 @@ type hookedReader struct {
 }
 
 func (r hookedReader) ReadAt(p []byte, off int64) (int, error) {
+	return r.ReadAtContext(context.Background(), p, off)
+}
+
+func (r hookedReader) ReadAtContext(ctx context.Context, p []byte, off int64) (int, error) {
 	if err := r.hook.run("Read", r.id, ""); err != nil {
 		return 0, err
 	}
-	return r.clientReader.ReadAt(p, off)
+	return r.clientReader.ReadAtContext(ctx, p, off)
 }
 
 func (r hookedReader) View(p []byte, off int64) (*client.View, error) {
+	return r.ViewContext(context.Background(), p, off)
+}
+
+func (r hookedReader) ViewContext(ctx context.Context, p []byte, off int64) (*client.View, error) {
 	if err := r.hook.run("Read", r.id, ""); err != nil {
 		return nil, err
 	}
-	return r.clientReader.View(p, off)
+	return r.clientReader.ViewContext(ctx, p, off)
 }

@@ -26,7 +26,7 @@ func TestHookedHasAllMethods(t *testing.T) {
 	for i, inner := range types[0] {
 		for m := range inner.NumMethod() {
 			name := inner.Method(m).Name
-			if _, ok := types[1][i].MethodByName(name); !ok && name != "ReadView" { // View is its public form
+			if _, ok := types[1][i].MethodByName(name); !ok && name != "ReadInto" { // View is its public form
 				t.Errorf("%v lacks %s", types[1][i], name)
 			}
 		}
