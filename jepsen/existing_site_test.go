@@ -34,7 +34,13 @@ type site struct {
 	runs    int
 }
 
+// newSite starts a site whose nodes have two disks without a class.
 func newSite(t *testing.T) *site {
+	return newSiteWith(t, func(*cluster.Node) []string { return []string{"--block-services", "2"} })
+}
+
+// newSiteWith starts a site. disks returns the flags for a node's disks; its data directory is mounted by then.
+func newSiteWith(t *testing.T, disks func(*cluster.Node) []string) *site {
 	needs.Time(t)
 	needs.Root(t)
 	needs.Mount(t)
@@ -43,9 +49,7 @@ func newSite(t *testing.T) *site {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	require.NoError(t, os.Chmod(dir, 0o777))
 	sh(t, "mkdir -m 755 %s/bin; cp %s/eggs{,fuse,jepsen} %[1]s/bin", dir, binaries) // where any user can run them
-	c, err := cluster.New(cluster.Config{
-		Bin: binaries, Dir: filepath.Join(dir, "cluster"), Nodes: 3, Network: true, Args: []string{"--block-services", "2"},
-	})
+	c, err := cluster.New(cluster.Config{Bin: binaries, Dir: filepath.Join(dir, "cluster"), Nodes: 3, Network: true})
 	require.NoError(t, err)
 	s := &site{t: t, dir: dir, cluster: c}
 	t.Cleanup(func() {
@@ -58,6 +62,7 @@ func newSite(t *testing.T) *site {
 		d, err := lossy.Mount(n.Data, n.Data+".store", fmt.Sprint(netns.FSPrefix, os.Getpid()))
 		require.NoError(t, err)
 		s.disks = append(s.disks, d)
+		n.Args = disks(n)
 	}
 	require.NoError(t, c.Start(t.Context()))
 	s.machine, err = c.Network().AddClient()
@@ -86,7 +91,7 @@ func (s *site) runArgs(args ...string) []string {
 	s.runs++
 	return slices.Concat([]string{
 		"run", "--cluster", strings.Join(s.cluster.Addrs(), ","), "--key-file", s.cluster.Key(), "--mounts", "1",
-		"--time", "10m", "--space", "1GiB", "--pace", "100ms", "--out", filepath.Join(s.dir, fmt.Sprint("out", s.runs)),
+		"--time", "5m", "--space", "1GiB", "--pace", "100ms", "--out", filepath.Join(s.dir, fmt.Sprint("out", s.runs)),
 	}, args)
 }
 
@@ -179,9 +184,15 @@ func (h *harnessProcess) await(pattern string) (match []string) {
 // awaitFiles waits until the ledger has n more files.
 func (h *harnessProcess) awaitFiles(n int) {
 	h.t.Helper()
+	h.awaitFilesIn("", n)
+}
+
+// awaitFilesIn waits until the ledger has n more files whose paths begin with a prefix.
+func (h *harnessProcess) awaitFilesIn(prefix string, n int) {
+	h.t.Helper()
 	count := func() int {
 		b, _ := os.ReadFile(filepath.Join(h.out, "ledger.jsonl"))
-		return bytes.Count(b, []byte(`{"file"`))
+		return bytes.Count(b, []byte(`{"file":{"path":"`+prefix))
 	}
 	want := count() + n
 	h.until(fmt.Sprint(n, " more files"), func() bool { return count() >= want })

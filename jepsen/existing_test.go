@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,6 +14,9 @@ import (
 
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/jepsen/acceptance"
+	"eggsfs/jepsen/check"
+	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/lossy"
 	"eggsfs/jepsen/netns"
 	"eggsfs/jepsen/report"
@@ -85,6 +89,49 @@ func TestExistingClusterIgnoresSyncs(t *testing.T) {
 	}
 }
 
+// TestExistingClusterWithFlash: hard disks that ignore syncs fail, and honest ones pass. The run wrote only small files,
+// which go to flash, so it passed hard disks that had never got a block.
+func TestExistingClusterWithFlash(t *testing.T) {
+	for _, c := range []struct {
+		name, hdd string
+		fault     *lossy.Fault
+		code      int
+	}{
+		{"honest", report.Passed, nil, 0},
+		{"the hard disks forget", report.Failed, &lossy.Fault{Ignored: true, Match: "hdd"}, 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newSiteWith(t, func(n *cluster.Node) (args []string) {
+				for _, disk := range []string{"hdd1,class=hdd", "hdd2,class=hdd", "flash,class=flash"} {
+					name, _, _ := strings.Cut(disk, ",")
+					require.NoError(t, os.Mkdir(filepath.Join(n.Data, name), 0o755))
+					args = append(args, "--disk", filepath.Join(n.Data, disk))
+				}
+				return args
+			})
+			h := s.startRun(root, "--dir", "/", "--time", "2m") // a large file every 1.2 s
+			for _, d := range s.disks {
+				d.SetFault(c.fault)
+			}
+			h.awaitFilesIn("large/", 2) // the first may have been synced already
+			h.awaitFilesIn("blocks/", 1)
+			s.losePower(0, func() { h.await("outage: no node answers") })
+			h.interrupt()
+			e := h.finish(c.code, "with a restart of all nodes at once").Existing
+			var blocks int64
+			for _, d := range e.Disks {
+				blocks += d.Blocks
+				if want := map[string]string{"hdd": c.hdd, "flash": report.Passed}[d.Class]; d.State != want {
+					t.Errorf("the report has %+v, want the state %q", d, want)
+				}
+			}
+			if len(e.Disks) != 9 || blocks != e.Blocks {
+				t.Errorf("%d disks have %d verified blocks, want 9 with %d", len(e.Disks), blocks, e.Blocks)
+			}
+		})
+	}
+}
+
 // TestExistingClusterWithOneBadDisk: parity hides the damage, and the nodes repair it. The disk is named all the same,
 // even if the harness has lost its power too, and verifies only after the repair.
 func TestExistingClusterWithOneBadDisk(t *testing.T) {
@@ -106,7 +153,8 @@ func TestExistingClusterWithOneBadDisk(t *testing.T) {
 	}
 	for range 2 { // the evidence outlasts that of the node
 		r := s.start(root, "verify", h.out).finish(1, "every node has restarted")
-		failed := r.Failures()
+		// Nobody saw when the power failed, so there may be no evidence for the other disks.
+		failed := slices.DeleteFunc(r.Failures(), func(v check.Verdict) bool { return v.Check == acceptance.EvidenceCheck })
 		if len(failed) != 1 || !strings.Contains(failed[0].Text, filepath.Join(s.cluster.Node(1).Data, "blocks/01")) ||
 			r.Existing.Verified != r.Existing.Acknowledged {
 			t.Fatalf("the failures are %+v, and the files %+v", failed, r.Existing)

@@ -67,7 +67,8 @@ the history itself is not deterministic.
 With --cluster it starts no nodes, and checks that cluster while you cause the faults. It needs
 no root. It writes only to a new directory in --dir, and prints each outage. Ctrl-C ends the
 workloads early. When all nodes and disks are back, it verifies every block of each acknowledged
-file. It removes its directory after a pass, and keeps it after a failure.
+file. A disk passes only with blocks from shortly before a cut of its node, and the run fails if a
+whole class has none. It removes its directory after a pass, and keeps it after a failure.
 
 --fault-command PROGRAM stops and starts one node at a time, while 'eggs node ok-to-stop' allows
 it. The calls are "PROGRAM stop HOST ADDRESS" and "PROGRAM start HOST ADDRESS", without a
@@ -234,7 +235,7 @@ func printReport(out io.Writer, r *report.Report, dir string) {
 			word = "FAILED"
 		}
 		fmt.Fprintf(out, "%s %s: %s\n", word, v.Check, v.Text)
-		if r.Existing != nil && v.Check == acceptance.LedgerCheck {
+		if r.Existing != nil && (v.Check == acceptance.LedgerCheck || v.Check == acceptance.EvidenceCheck) {
 			for _, line := range v.Excerpt {
 				fmt.Fprintf(out, "       %s\n", line)
 			}

@@ -7,6 +7,9 @@
 // The nodes may rebuild a damaged block before the run looks at it. So the run also fails if a disk's own count of bad
 // blocks has grown.
 //
+// A disk passes only on evidence: verified blocks that it acknowledged shortly before a cut, which is an outage of its
+// node that ends with a new process. Half of the bytes are large files, since small ones go to flash and into segments.
+//
 // The numbers of operations and files are limited, so a longer run is slower, and takes no more memory.
 //
 // # Ledger, version 1

@@ -53,9 +53,11 @@ type file struct {
 	Sum     uint64    `json:"crc64"`
 	Time    time.Time `json:"time"`
 	Unknown bool      `json:"unknown,omitempty"` // it was not acknowledged, so it may be absent
+	// Blocks are the ids of its blocks just after the write. A block that is moved or rebuilt gets another id.
+	Blocks []uint64 `json:"blocks,omitempty"`
 }
 
-// diskDamage is evidence against a disk. It is kept, because repair removes it from the cluster.
+// diskDamage is a finding against a disk. It is kept, because repair removes it from the cluster.
 type diskDamage struct {
 	Disk string `json:"disk"`
 	What string `json:"what"`
@@ -176,6 +178,7 @@ type account struct {
 	ledger *ledger
 	space  int64 // bytes
 	time   time.Duration
+	locate func(path string) (blocks []uint64)
 
 	mu           sync.Mutex
 	began        time.Time
@@ -199,6 +202,9 @@ func (a *account) Reserve(size int) bool {
 
 func (a *account) Add(path string, write history.Event) {
 	f := &file{Path: path, Size: write.Size, Sum: write.Sum, Time: time.Now(), Unknown: write.Outcome != history.OK}
+	if !f.Unknown {
+		f.Blocks = a.locate(path)
+	}
 	a.ledger.add(record{File: f})
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -281,6 +281,13 @@ func (w *watcher) diskNameLocked(id uint64) string {
 	return name
 }
 
+// lastStatus returns the last status that a node has given, or nil.
+func (w *watcher) lastStatus() *client.ClusterStatus {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.status
+}
+
 // down describes the present outages.
 func (w *watcher) down() (all []string) {
 	w.mu.Lock()

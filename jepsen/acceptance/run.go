@@ -34,7 +34,7 @@ const (
 )
 
 // shares are the workloads, and their parts of the space. The files of those without one have at most a byte.
-var shares = map[string]float64{"files": 0.33, "blocks": 0.66, "names": 0, "tree": 0, "bank": 0}
+var shares = map[string]float64{"large": 0.5, "blocks": 0.33, "files": 0.17, "names": 0, "tree": 0, "bank": 0}
 
 // Run is one run against an existing cluster.
 type Run struct {
@@ -184,7 +184,7 @@ func (r *Run) setupIn(ctx context.Context, dir eggs.InodeID) error {
 		r.mounts, mounts = append(r.mounts, m), append(mounts, m.dir)
 	}
 	r.report.Existing.Mounts = len(r.mounts)
-	for i, w := range workload.All() {
+	for i, w := range append(workload.All(), workload.Large()) {
 		share, takesPart := shares[w.Name()]
 		if !takesPart {
 			continue
@@ -199,7 +199,9 @@ func (r *Run) setupIn(ctx context.Context, dir eggs.InodeID) error {
 			Pace: r.o.Pace, Spacing: r.o.Time / metadataTurns,
 		}}
 		if share > 0 {
-			l.account = &account{ledger: r.ledger, space: int64(share * float64(r.o.Space)), time: r.o.Time}
+			l.account = &account{
+				ledger: r.ledger, space: int64(share * float64(r.o.Space)), time: r.o.Time, locate: r.locate,
+			}
 			l.env.Ledger, l.env.Spacing = l.account, r.o.Time/fileTurns
 		}
 		if err := w.Setup(ctx, l.env); err != nil {

@@ -27,13 +27,16 @@ const (
 
 var errMoved = errors.New("its blocks have moved during the check")
 
+// block is a block that its disk was asked to verify.
+type block struct{ id, disk uint64 }
+
 // result is what became of a file.
 type result struct {
 	file
 	state  string // of package report
 	cause  string
 	disks  []string // that have lost or corrupted its blocks
-	blocks int64
+	blocks []block
 
 	absent bool // it has no name
 	read   bool // it has the following content
@@ -154,10 +157,10 @@ func (v *verifier) verify(ctx context.Context, f *result) error {
 	return nil
 }
 
-func (v *verifier) spans(ctx context.Context, id eggs.InodeID) (all []*client.BlockSpan, err error) {
+func (s *session) spans(ctx context.Context, id eggs.InodeID) (all []*client.BlockSpan, err error) {
 	for offset := int64(0); ; {
 		var some []*client.BlockSpan
-		some, offset, err = v.client.BlockSpans(ctx, id, offset)
+		some, offset, err = s.client.BlockSpans(ctx, id, offset)
 		if all = append(all, some...); err != nil || offset == 0 {
 			return all, err
 		}
@@ -174,7 +177,7 @@ func (v *verifier) verifySpan(ctx context.Context, f *result, s *client.BlockSpa
 		} else if err != nil {
 			return fmt.Errorf("%s: %w", v.watcher.diskName(b.Disk), err)
 		}
-		f.blocks++
+		f.blocks = append(f.blocks, block{b.Block, b.Disk})
 	}
 	if len(bad) == 0 {
 		return nil

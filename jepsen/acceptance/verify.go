@@ -26,6 +26,7 @@ const (
 	namedLosses = 5 // the report lists all
 
 	// busyWithin is how shortly before an outage a file must have been acknowledged, for it to have met writes.
+	// Older writes have probably left the volatile caches even without a flush.
 	busyWithin = 10 * time.Second
 )
 
@@ -141,7 +142,7 @@ func (s *session) judgeFiles(results []result) {
 			e.Acknowledged, e.Bytes = e.Acknowledged+1, e.Bytes+f.Size
 		}
 		if !f.Unknown && f.state == report.Intact {
-			e.Verified, e.Blocks = e.Verified+1, e.Blocks+f.blocks
+			e.Verified, e.Blocks = e.Verified+1, e.Blocks+int64(len(f.blocks))
 		}
 		if states[f.state]++; f.state != report.Intact {
 			e.Losses = append(e.Losses, report.Loss{
@@ -167,7 +168,8 @@ func (s *session) judgeFiles(results []result) {
 	s.report.Verdicts = append(s.report.Verdicts, v)
 }
 
-// judgeDisks fails each disk for which the ledger has evidence, also from an earlier verification.
+// judgeDisks fails each disk for which the ledger has damage, also from an earlier verification. It lists the
+// disks, and says which were tested.
 func (s *session) judgeDisks(results []result) error {
 	files := map[string]int{}
 	for _, f := range results {
@@ -182,16 +184,20 @@ func (s *session) judgeDisks(results []result) error {
 	if err != nil {
 		return err
 	}
-	evidence := map[string][]string{}
+	damage := map[string][]string{}
 	for _, d := range run.damage {
-		evidence[d.Disk] = append(evidence[d.Disk], d.What)
+		damage[d.Disk] = append(damage[d.Disk], d.What)
 	}
-	for _, disk := range slices.Sorted(maps.Keys(evidence)) {
-		s.expect("disks", "", fmt.Errorf("%s: %s", disk, strings.Join(slices.Compact(evidence[disk]), "; ")))
+	for _, disk := range slices.Sorted(maps.Keys(damage)) {
+		s.expect("disks", "", fmt.Errorf("%s: %s", disk, strings.Join(slices.Compact(damage[disk]), "; ")))
 	}
-	if len(evidence) == 0 {
+	if len(damage) == 0 {
 		s.expect("disks", "none has lost or corrupted a block", nil)
 	}
+	if st := s.watcher.lastStatus(); st != nil {
+		s.report.Existing.Disks = run.disks(st, results)
+	}
+	s.report.Verdicts = append(s.report.Verdicts, run.judgeEvidence(s.report.Existing.Disks))
 	return nil
 }
 

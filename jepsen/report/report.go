@@ -46,6 +46,36 @@ type Existing struct {
 	Verified     int64  `json:"verified_files"` // acknowledged and intact
 	Blocks       int64  `json:"verified_blocks"`
 	Losses       []Loss `json:"losses"`
+	Disks        []Disk `json:"disks"`
+}
+
+// The states of a disk.
+const (
+	Passed    = "passed"
+	Failed    = "failed" // it has lost or corrupted blocks
+	NotTested = "not tested"
+)
+
+// Disk is what a run shows about a disk.
+type Disk struct {
+	ID     string `json:"id"`
+	Node   string `json:"node"` // address
+	Path   string `json:"path"`
+	Class  string `json:"class"`
+	State  string `json:"state"`
+	Blocks int64  `json:"verified_blocks"`
+	// Evidence is how many of Blocks the disk acknowledged shortly before a cut of its node.
+	Evidence int64 `json:"verified_blocks_before_cut"`
+}
+
+// Untested counts the disks that were not tested.
+func (e *Existing) Untested() (n int) {
+	for _, d := range e.Disks {
+		if d.State == NotTested {
+			n++
+		}
+	}
+	return n
 }
 
 // The states of a verified file.

@@ -69,3 +69,17 @@ func TestReport(t *testing.T) {
 		t.Fatal(err, again)
 	}
 }
+
+// TestReportOfDisks: the page of a pass says in its heading that disks were not tested, and shows their paths as text.
+func TestReportOfDisks(t *testing.T) {
+	r := &Report{Passed: true, Faults: []nemesis.Injected{{Kind: "node 1"}}, Existing: &Existing{Disks: []Disk{
+		{Path: "/mnt/a", State: Passed, Blocks: 71, Evidence: 17}, {Path: "/mnt/<b>", State: NotTested},
+	}}}
+	var page strings.Builder
+	require.NoError(t, r.html(&page, nil))
+	for _, want := range []string{"did not test 1 of 2 disks", "<td>71</td><td>17</td>", "/mnt/&lt;b&gt;", ">not tested<"} {
+		if !strings.Contains(page.String(), want) {
+			t.Errorf("the page lacks %q", want)
+		}
+	}
+}
