@@ -258,6 +258,9 @@ type API interface {
 type StatFS struct {
 	Capacity, Free int64   // raw bytes on writable disks
 	Expansion      float64 // raw bytes per byte of content, such as 1.5
+	// Unsafe is the part of Free that could only hold files which would not survive the loss of a failure domain. It is
+	// 0 if the cluster or the policy can't survive that anyway.
+	Unsafe int64
 }
 
 // Writer is a file under construction. It is append-only: a caller that may modify bytes must buffer them itself, or

@@ -31,6 +31,7 @@ import (
 	"eggsfs/internal/model/delta"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/lease"
+	"eggsfs/internal/model/placement"
 	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
@@ -111,6 +112,7 @@ type Client struct {
 
 	preparing [eggs.Groups]atomic.Bool // Prepare is running
 	shortages blockio.Shortages
+	disks     placement.Cache
 	lastFacts delta.FactsCache
 	policy    policyCache
 	quotas    *quota.Caches

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/model/erasure"
 )
 
 // StatFS returns the capacity and the free space. A span needs distinct disks, so free space on one disk does not count
@@ -17,26 +16,22 @@ func (c *Client) StatFSIn(ctx context.Context, dir eggs.InodeID) (StatFS, error)
 	if err != nil {
 		return StatFS{}, err
 	}
-	s := StatFS{Expansion: 1}
-	k, class := eggs.Parity{D: 1}, uint8(0)
+	k := eggs.SpanClass{Parity: eggs.Parity{D: 1}}
 	if n := len(p.Span); n > 0 && p.Span[n-1].Parity.D > 0 {
-		k, class = p.Span[n-1].Parity, p.Span[n-1].Class
-		s.Expansion = float64(k.Blocks()) / float64(k.D)
+		k = p.Span[n-1]
 	}
-	cluster := c.rpc.Map()
-	var free []float64
-	for _, d := range cluster.Routes.Disks {
-		if d.Node == 0 {
-			continue
-		}
-		s.Capacity += int64(d.Capacity)
-		if class != 0 && d.Class != uint32(class) {
-			continue
-		}
-		if n := cluster.Node(eggs.NodeID(d.Node)); d.Writable && (n == nil || n.Alive) {
-			free = append(free, float64(d.Free))
+	s := StatFS{Expansion: float64(k.Parity.Blocks()) / float64(k.Parity.D)}
+	routes := c.rpc.Map().Routes
+	for _, d := range routes.Disks {
+		if d.Node != 0 {
+			s.Capacity += int64(d.Capacity)
 		}
 	}
-	s.Free = int64(erasure.Capacity(free, k) * s.Expansion)
+	o := c.disks.Table(routes).Outlook(k)
+	s.Free = int64(float64(o.Fits) * s.Expansion)
+	s.Unsafe = max(0, s.Free-int64(float64(o.Bytes)*s.Expansion))
 	return s, nil
 }
+
+// Available returns the bytes of large files that still fit, and survive the loss of a failure domain.
+func (s StatFS) Available() int64 { return int64(float64(s.Free-s.Unsafe) / max(s.Expansion, 1)) }

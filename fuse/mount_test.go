@@ -788,6 +788,22 @@ func TestStatFS(t *testing.T) {
 	}
 }
 
+// TestStatFSIsSafe: with one of three nodes full, df offers nothing, and used space keeps its meaning.
+func TestStatFSIsSafe(t *testing.T) {
+	r := newInMemory(t, memcluster.Config{Nodes: 3, Disks: 4})
+	for _, d := range r.world.Disks() {
+		if d.Node == r.world.Nodes[0] {
+			r.world.SetDisk(t.Context(), r.api, d.ID, "full")
+		}
+	}
+	r.m, r.dir = r.mount()
+	var st unix.Statfs_t
+	r.ok(unix.Statfs(r.dir, &st))
+	if st.Bavail != 0 || st.Bfree != st.Blocks/3 {
+		t.Errorf("%d blocks, %d free, %d available", st.Blocks, st.Bfree, st.Bavail)
+	}
+}
+
 // An unmount does not publish what is still open for writing, and does not wait for it.
 func TestUnmountDoesNotPublish(t *testing.T) {
 	r := newTestMount(t)

@@ -51,7 +51,7 @@ func (f *fileSystem) StatFs(cancel <-chan struct{}, in *gofuse.InHeader, out *go
 	out.Bsize, out.Frsize, out.NameLen = unit, unit, eggs.MaxName
 	out.Blocks = uint64(float64(s.Capacity) / per / unit)
 	out.Bfree = uint64(float64(s.Free) / per / unit)
-	out.Bavail = out.Bfree
+	out.Bavail = uint64(s.Available()) / unit
 	if n := f.snapshots.get(in.NodeId); n != nil {
 		if err := n.use(ctx); err != nil || !n.mounted {
 			return statusOf(err)

@@ -36,9 +36,9 @@ func dfCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "df [PATH…]", Short: "show how much space is used and available", Args: args(cobra.ArbitraryArgs),
 		Long: `df shows for each directory (default /) the size of the files in it and below it, and how much
-more can be written to it. Both are bytes of file content. The available space follows from the
-directory's layout for large files and the free space of the writable disks, or from a quota
-if that leaves less. For a file, df shows its directory. DELETED has the deleted, replaced
+more can be written to it. Both are bytes of file content. The available space is what fits in
+the directory's layout for large files and survives the loss of a node or rack, or what a quota
+leaves if that is less. For a file, df shows its directory. DELETED has the deleted, replaced
 and unfinished files that are retained, which count only against the limit stored.
 A line "history" shows each budget for them, and since when it has erased none of them early.
 
@@ -100,7 +100,7 @@ func df(ctx context.Context, c *client.Client, p string) (dfLine, error) {
 
 func dfLineOf(p string, used mountctl.Usage, space client.StatFS, quotas []quotaLine) dfLine {
 	line := dfLine{
-		pathField: fieldOf(p), Used: used.Bytes, Available: int64(float64(space.Free) / space.Expansion),
+		pathField: fieldOf(p), Used: used.Bytes, Available: space.Available(),
 		Expansion: space.Expansion, Deleted: used.Retained,
 	}
 	for _, q := range quotas {
