@@ -41,6 +41,8 @@ type ClusterStatus struct {
 	Notes []string
 	// Warnings are the notes that call for action, with codes: low space and missing backups.
 	Warnings []*wire.Problem
+	// Spans is the span policy in effect at the root.
+	Spans eggs.SpanPolicy `json:"-"`
 
 	stuck int // groups without a majority of their replicas
 }
@@ -132,7 +134,8 @@ func (c *Client) diagnose(
 	}
 	return &ClusterStatus{
 		Cluster: c.rpc.Cluster(), Nodes: in.Nodes, Routes: r.Routes, Silent: in.Silent, Problems: r.Problems,
-		Health: r.State, Safety: r.Safety, Notes: r.Notes, Warnings: r.Warnings, stuck: r.NoMajority,
+		Health: r.State, Safety: r.Safety, Notes: r.Notes, Warnings: r.Warnings, Spans: r.Spans,
+		stuck: r.NoMajority,
 	}, nil
 }
 

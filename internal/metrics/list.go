@@ -76,7 +76,11 @@ var (
 	NodesLost = ofNode.gauge("nodes_lost", "nodes that were declared lost and whose replicas are not replaced yet")
 	Health    = ofNode.gauge("cluster_health",
 		"health as in eggs status: 0 healthy, 1 degraded, 2 unavailable; on nodes with a replica of the coordinator")
-	Clients = ofNode.gauge("clients",
+	SafeFree = ofNode.gauge("cluster_safe_free_bytes",
+		"disk space that large files can still take and survive the loss of a failure domain; where cluster_health "+
+			"is, unless the cluster can't survive that anyway")
+	SafeCapacity = ofNode.gauge("cluster_safe_capacity_bytes", "cluster_safe_free_bytes plus the used disk space")
+	Clients      = ofNode.gauge("clients",
 		"clients that get cluster map updates from this node; each client uses one node")
 	NarrowSpans = ofNode.gauge("narrow_spans",
 		"spans narrower than their policy, in the shards that this node leads")

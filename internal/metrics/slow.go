@@ -16,3 +16,7 @@ const (
 
 // FullInDays is how early the alert and the status warn that the disks will be full: time to buy some.
 const FullInDays = 3
+
+// LowSpacePercent is how much of the safe space is used when the alert and the status warn. It leaves time to free
+// space or to buy disks.
+const LowSpacePercent = 85

@@ -54,6 +54,7 @@ var counterparts = map[string]struct {
 	"EggsScrubOverdue":    {"scrub-overdue", func(s alertScene) { s.Disks[0].Scrub = &wire.ScrubStatus{Overdue: true} }},
 	"EggsBackupFailing":   {"backup-failing", func(s alertScene) { s.Backup = &wire.BackupStatus{Error: "full"} }},
 	"EggsDisksFull":       {"low-space", func(s alertScene) { s.setFree(1 << 35) }},
+	"EggsSafeSpaceLow":    {"low-space", func(s alertScene) { s.setFree(1 << 37) }},
 	"EggsUnavailable":     {health.Unavailable, func(s alertScene) { s.setFree(0) }},
 	"EggsDegraded":        {health.Degraded, func(s alertScene) { s.Disks[0].NoInodes = true }},
 	"EggsDisksFillUp":     {"disks-fill-up", alertScene.fillUp},
@@ -150,7 +151,7 @@ func (s alertScene) fillUp() {
 		page.RecordSpace(now, &wire.Routes{
 			Nodes: []*wire.RouteNode{{Id: 1, Alive: true}},
 			Disks: []*wire.RouteDisk{{Id: 1, Node: 1, Capacity: 100, Free: free}},
-		})
+		}, nil)
 	}
 	record(50)
 	record(48)

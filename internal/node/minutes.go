@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"eggsfs/blockd"
+	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
@@ -22,12 +24,18 @@ type minutes struct {
 
 // watchMinutes ends each minute when it is over, and samples the disks' calls and space.
 func (n *Node) watchMinutes(ctx context.Context) {
+	var disks []*wire.RouteDisk
+	var policy eggs.SpanPolicy
 	for {
 		now := n.clock.Now().Std()
 		n.stats.lastMinutes(now, n.blocks)
 		n.stats.calls.sample(time.Now(), n.blocks.Stats())
 		if n.web != nil && n.enrolment.done.Load() { // before that, the routes lack the other nodes
-			n.web.RecordSpace(time.Now(), n.router.Routes())
+			routes := n.router.Routes()
+			if !slices.Equal(routes.Disks, disks) { // an idle cluster needs no forecast, and gets no request
+				disks, policy = routes.Disks, n.rootSpans(ctx, policy)
+			}
+			n.web.RecordSpace(time.Now(), routes, policy)
 		}
 		select {
 		case <-ctx.Done():
@@ -35,6 +43,18 @@ func (n *Node) watchMinutes(ctx context.Context) {
 		case <-time.After(now.Truncate(time.Minute).Add(time.Minute).Sub(now)):
 		}
 	}
+}
+
+// rootSpans returns the root's span policy, or the last known one if its shard does not answer soon.
+func (n *Node) rootSpans(ctx context.Context, last eggs.SpanPolicy) eggs.SpanPolicy {
+	const patience = 5 * time.Second // well within the minute
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	p, err := n.client.Policies(ctx, eggs.Root)
+	if err != nil {
+		return last
+	}
+	return p.Span
 }
 
 // lastMinutes returns what the node did in each of the last minutes. The last one is not over.

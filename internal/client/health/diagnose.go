@@ -41,6 +41,7 @@ type Result struct {
 	Safety     *wire.Safety    // counts of unsafe files; nil if the cluster does not count them
 	Notes      []string        // failures that the cluster is too small for, and other warnings; no part of State
 	Warnings   []*wire.Problem // the notes that call for action, with codes
+	Spans      eggs.SpanPolicy // the policy in effect at the root
 	NoMajority int             // number of groups without a majority of their replicas
 }
 
@@ -56,7 +57,8 @@ type diagnosis struct {
 	Input
 	Result
 
-	diskShortage string // why too few disks have free space; "" when there are enough
+	diskShortage string             // why too few disks have free space; "" when there are enough
+	outlooks     map[uint32]Outlook // by storage class
 
 	facts   *wire.Facts                   // the newest version that any node has
 	reports map[uint64]*wire.NodeStatus   // by node
@@ -68,7 +70,7 @@ type diagnosis struct {
 // run fills in the Result.
 func (e *diagnosis) run() {
 	e.index()
-	e.Routes = e.currentLeaders()
+	e.Routes, e.Spans = e.currentLeaders(), e.spanPolicy()
 	needed := e.groupsWithoutMajority()
 	e.missingReplicas()
 	e.unreachableNodes(needed)
@@ -78,7 +80,7 @@ func (e *diagnosis) run() {
 	e.corruptingDisks()
 	if len(needed) == 0 { // otherwise writes fail for another reason
 		e.diskSpace()
-		e.domainSpace()
+		e.noSafeSpace()
 		e.narrowSpans()
 	}
 	e.nodeProblems()
@@ -148,6 +150,7 @@ func (e *diagnosis) index() {
 		}
 	}
 	e.lacking = e.votersWithoutReplica()
+	e.outlooks = Outlooks(e.Map, e.spanPolicy())
 }
 
 // replicas returns the voters of each group. It uses the facts, or the replicas' own configuration if the nodes have
@@ -181,6 +184,7 @@ func (e *diagnosis) currentLeaders() *wire.Routes {
 	r := &wire.Routes{
 		Version: e.Map.GetVersion(), Cluster: e.Map.GetCluster(), Nodes: e.Map.GetNodes(),
 		Disks: e.Map.GetDisks(), Terms: e.Map.GetTerms(), Leaders: make([]uint64, eggs.Groups),
+		MemberDisks: e.Map.GetMemberDisks(), MemberDomains: e.Map.GetMemberDomains(),
 	}
 	terms := make([]uint64, eggs.Groups)
 	for _, n := range e.Nodes {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
@@ -50,6 +52,46 @@ func sceneOf(nodes int) scene {
 		s.Nodes = append(s.Nodes, st)
 	}
 	return s
+}
+
+// addDisks gives each node more disks.
+func (s scene) addDisks(count int) {
+	for n, st := range s.Nodes {
+		for range count {
+			d := proto.CloneOf(st.Disks[0])
+			d.Id = id(10*(n+1) + len(st.Disks))
+			st.Disks = append(st.Disks, d)
+			s.facts.Disks = append(s.facts.Disks, &wire.DiskFact{Id: d.Id, Node: st.Id, Class: d.Class})
+		}
+	}
+}
+
+// fixMap puts the disks that the nodes report into the cluster map. Only the first call has an effect.
+func (s scene) fixMap() {
+	if s.Map.Disks != nil {
+		return
+	}
+	for _, f := range s.facts.Disks {
+		for _, st := range s.Nodes {
+			i := slices.IndexFunc(st.Disks, func(d *wire.DiskStatus) bool { return d.Id == f.Id && d.Error == "" })
+			if i < 0 {
+				continue
+			}
+			d, node := st.Disks[i], s.facts.Nodes[st.Id>>32-1]
+			s.Map.Disks = append(s.Map.Disks, &wire.RouteDisk{
+				Id: d.Id, Node: st.Id, Class: d.Class, Capacity: d.Capacity, Free: d.Free, Domain: node.Domain,
+				Writable: d.Writable && d.ReadOnly == "" && !f.Draining && !f.NoWrite && !f.Retired && !node.Draining,
+			})
+		}
+	}
+}
+
+func (s scene) run() {
+	s.fixMap()
+	for _, n := range s.Map.Nodes {
+		n.Alive = !slices.Contains(s.Silent, eggs.NodeID(n.Id))
+	}
+	s.diagnosis.run()
 }
 
 // id is a node's or a disk's, of which the first eight digits tell which.
@@ -270,7 +312,10 @@ func TestDiagnosis(t *testing.T) {
 		{"a node can't drain", 3, func(s scene) {
 			s.facts.Nodes[0].Draining = true
 			s.RootSpans = eggs.SpanPolicy{{MaxSize: 1 << 20, Parity: eggs.Parity{D: 2, P: 1}}}
-		}, Degraded, []string{"node 00000001 can't drain → --undo 00000001"}},
+		}, Degraded, []string{
+			"node 00000001 can't drain → --undo 00000001",
+			"new files don't survive the loss of a node → cancel the drain",
+		}},
 		{"nodes of the last release say the same in their own words", 3, func(s scene) {
 			s.kill(3)
 			s.RootSpans = eggs.SpanPolicy{{MaxSize: 1 << 20, Parity: eggs.Parity{D: 2, P: 1}}}

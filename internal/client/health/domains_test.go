@@ -29,7 +29,7 @@ func TestDomainSpace(t *testing.T) {
 		{"half of a rack is full", 3, func(s scene) { fill(s, 0) }, ""},
 		{"a rack has one open disk", 3, func(s scene) { fill(s, 3); s.facts.Disks[0].NoWrite = true }, "closed for"},
 		{"a rack is full, and three remain", 4, func(s scene) { fill(s, 0, 4) }, ""},
-		{"a node is down", 3, func(s scene) { fill(s, 0); s.kill(4) }, ""},
+		{"a node is down", 3, func(s scene) { fill(s, 0); s.fixMap(); s.kill(4) }, ""},
 		{"the policy never survives a rack", 3, func(s scene) {
 			fill(s, 0, 3)
 			s.RootSpans = (&wire.Facts{Disks: s.facts.Disks, Nodes: s.facts.Nodes}).DefaultSpans()

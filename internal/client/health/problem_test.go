@@ -11,6 +11,7 @@ import (
 
 // TestWarnings: a cluster was healthy without a note at 94 %, and unavailable two files later.
 func TestWarnings(t *testing.T) {
+	const safely = " that survive the loss of a node"
 	fill := func(percents ...uint64) func(scene) {
 		return func(s scene) {
 			for i, p := range percents {
@@ -27,7 +28,7 @@ func TestWarnings(t *testing.T) {
 		{3, fill(84, 84, 84, 84, 84, 84), nil},
 		{3, fill(85, 85, 85, 85, 85, 85), []string{"low-space: the disks are 85 % full"}},
 		{4, fill(95), nil},
-		{3, fill(95), []string{"low-space: 1 of the 6 disks are at least 85 % full, and 4+2 needs 6 with free space"}},
+		{3, fill(95), []string{"low-space: the disks are 50 % full, but only 20 GiB more fit in files of 4+2" + safely}},
 		{4, func(s scene) {
 			fill(90)(s)
 			s.disk(1, 0).Class = uint32(eggs.ClassFlash)
@@ -41,7 +42,7 @@ func TestWarnings(t *testing.T) {
 			fill(0, 0, 99)(s)
 			s.facts.Disks[0].Draining = true
 			s.disk(1, 1).ReadOnly = "input/output error"
-		}, []string{"low-space: 1 of the 6 writable disks are at least 85 % full, and 4+2 needs 6 with free space"}},
+		}, []string{"low-space: the writable disks are 50 % full, but only 4.0 GiB more fit in files of 4+2" + safely}},
 		{3, func(s scene) {
 			s.Nodes[0].Volumes = &wire.VolumeList{NearLimit: 1, Volumes: []*wire.VolumeStatus{{Path: []byte("/v")}, {}}}
 		}, []string{"volume-near-limit: volume /v is at 90 % of a limit or more"}},

@@ -40,9 +40,12 @@ func (e *diagnosis) fileSafety() {
 		if others := int(s.AtRisk.GetFiles()) - int(s.Crowded.GetFiles()); others > 0 {
 			state += ", and also " + count(others, "other file") + " " + otherRisk(s)
 		}
-		e.files("files-at-risk", s.Crowded, false,
-			"the nodes move blocks if other nodes have disks with free space; otherwise add "+
-				"disks to those, or run 'eggs rewrite' with a policy that fits (the default does)", state)
+		action := "the nodes move blocks if other nodes have disks with free space; otherwise add " +
+			"disks to those, or run 'eggs rewrite' with a policy that fits (the default does)"
+		if class, isLow := e.lowSafeSpace(); isLow {
+			action = e.addDisks(class) + ", or delete files; the nodes then spread their blocks"
+		}
+		e.files("files-at-risk", s.Crowded, false, action, state)
 	}
 	if s.Reported > 0 {
 		e.problem(ofCluster("blocks-damaged"), false,

@@ -4,15 +4,16 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+
+	"github.com/dustin/go-humanize"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/metrics"
 	"eggsfs/wire"
 )
-
-// LowSpacePercent is how full disks are when the status warns. It leaves time to free space or to buy disks.
-const LowSpacePercent = 85
 
 // Fill returns how full something is, in per cent.
 func Fill(free, capacity uint64) int {
@@ -28,10 +29,36 @@ type ClassSpace struct {
 	Name           string // "disks", or "hdd disks" if there are several classes
 	Free, Capacity uint64
 	Fills          []int // of each disk, in per cent, ascending
+
+	// Only SpaceOf sets these.
+	Unusable uint64 // the part of Free that can't be used safely
+	AddTo    string // where more disks raise the rest
+	WarnAt   int    // the fill in per cent at which the warning low-space is expected to begin
 }
 
-// SpaceByClass sums the disks that the nodes serve. Retired disks report no capacity.
-func SpaceByClass(nodes []*wire.NodeStatus) (all []ClassSpace) {
+// SpaceOf returns the space of each storage class.
+func SpaceOf(in Input) []ClassSpace {
+	e := &diagnosis{Input: in}
+	e.index()
+	left := map[uint32]float64{}
+	for _, c := range e.writableSpace() {
+		left[c.Class] = math.Inf(1)
+		for _, limit := range e.spaceLimits(c) {
+			left[c.Class] = min(left[c.Class], limit.left)
+		}
+	}
+	all := spaceByClass(in.Nodes)
+	for i := range all {
+		c, o := &all[i], e.outlooks[all[i].Class]
+		c.Unusable, c.AddTo = min(o.Unusable(), c.Free), WhereToAdd(in.Map, o.Space, 0)
+		usedThen := max(0, float64(c.Capacity)-float64(c.Free)+left[c.Class])
+		c.WarnAt = int(math.Round(100 * usedThen / float64(c.Capacity)))
+	}
+	return all
+}
+
+// spaceByClass sums the disks that the nodes serve. Retired disks report no capacity.
+func spaceByClass(nodes []*wire.NodeStatus) (all []ClassSpace) {
 	classes := map[uint32]ClassSpace{}
 	for _, n := range nodes {
 		for _, d := range n.Disks {
@@ -62,7 +89,7 @@ func SpaceByClass(nodes []*wire.NodeStatus) (all []ClassSpace) {
 	return all
 }
 
-// writableSpace is SpaceByClass without the disks whose free space cannot be used. One that drains gains as much as the
+// writableSpace is spaceByClass without the disks whose free space cannot be used. One that drains gains as much as the
 // others lose.
 func (e *diagnosis) writableSpace() []ClassSpace {
 	writable, partly := &wire.NodeStatus{}, map[uint32]bool{}
@@ -74,7 +101,7 @@ func (e *diagnosis) writableSpace() []ClassSpace {
 			writable.Disks = append(writable.Disks, d)
 		}
 	}
-	classes := SpaceByClass([]*wire.NodeStatus{writable})
+	classes := spaceByClass([]*wire.NodeStatus{writable})
 	for i, c := range classes {
 		if partly[c.Class] {
 			classes[i].Name = "writable " + c.Name
@@ -83,54 +110,78 @@ func (e *diagnosis) writableSpace() []ClassSpace {
 	return classes
 }
 
+// spaceLimit is one reason for the warning low-space.
+type spaceLimit struct {
+	left float64 // bytes that the disks can take before the warning begins; not positive once it has
+	what string
+}
+
+// untilLow returns the bytes that some space can take before it is metrics.LowSpacePercent full.
+func untilLow(free, capacity uint64) float64 {
+	return float64(free) - float64(capacity)*(100-metrics.LowSpacePercent)/100
+}
+
+// spaceLimits returns what limits the writable disks of a storage class.
+func (e *diagnosis) spaceLimits(c ClassSpace) []spaceLimit {
+	full := fmt.Sprintf("the %s are %d %% full", c.Name, Fill(c.Free, c.Capacity))
+	all := []spaceLimit{{untilLow(c.Free, c.Capacity), full}}
+	if o, ok := e.outlooks[c.Class]; ok && o.Layout.Blocks() > 0 {
+		more := o.Wide / uint64(o.Layout.Blocks()) * uint64(o.Layout.D)
+		what := fmt.Sprintf("%s, but only %s more fit in files of %s", full, humanize.IBytes(more), o.Layout)
+		if o.IsSafe {
+			what += " that survive the loss of a " + domainKind(e.Map)
+		}
+		all = append(all, spaceLimit{untilLow(o.Wide, o.Used+o.Wide), what})
+	}
+	if node, left, ok := e.spaceToRebuild(c); ok {
+		all = append(all, spaceLimit{left, fmt.Sprintf("%s, which leaves too little space to rebuild the blocks of "+
+			"node %s if it is lost", full, display.ShortID(node))})
+	}
+	return all
+}
+
 // lowSpace warns of storage classes that are nearly full.
 func (e *diagnosis) lowSpace() {
-	const action = "'eggs du --retained /' shows what can be freed"
-	classes := e.writableSpace()
-	for _, c := range classes {
-		key := problemKey{CodeLowSpace, display.Class(c.Class)}
-		roomy, _ := slices.BinarySearch(c.Fills, LowSpacePercent)
-		if fill := Fill(c.Free, c.Capacity); fill >= LowSpacePercent {
-			e.warn(key, action, fmt.Sprintf("the %s are %d %% full", c.Name, fill))
-		} else if parity, short := e.soonTooFewDisks(c.Class, classes); short && roomy < len(c.Fills) {
-			e.warn(key, action, fmt.Sprintf("%d of the %d %s are at least %d %% full, and %s needs %d with free space",
-				len(c.Fills)-roomy, len(c.Fills), c.Name, LowSpacePercent, parity, parity.Blocks()))
-		} else if node, short := e.lacksSpaceToRebuild(c.Class); short {
-			e.warn(key, action, fmt.Sprintf("the %s are %d %% full, which leaves too little space to rebuild the "+
-				"blocks of node %s if it is lost", c.Name, fill, display.ShortID(node)))
+	for _, c := range e.writableSpace() {
+		for _, limit := range e.spaceLimits(c) {
+			if limit.left <= 0 {
+				e.warn(problemKey{CodeLowSpace, display.Class(c.Class)},
+					e.addDisks(c.Class)+", or see with 'eggs du --retained /' what can be freed", limit.what)
+			}
 		}
 	}
 }
 
-// lacksSpaceToRebuild returns the node with most bytes of a class, and whether repair would run out of space without
-// it. If the other nodes are too few to spread a span, only its first parity block counts. If they have too few disks
-// for that, no free space would help.
-func (e *diagnosis) lacksSpaceToRebuild(class uint32) (node uint64, short bool) {
-	used := map[uint64]uint64{}
+// spaceToRebuild returns the node with most bytes of a class, and the bytes that the class can take before repair would
+// run out of space without that node. If the other nodes are too few to spread a span, only its first parity block
+// counts. If they have too few disks for that, no free space would help, and ok is false.
+func (e *diagnosis) spaceToRebuild(c ClassSpace) (node uint64, left float64, ok bool) {
+	used, capacity := map[uint64]uint64{}, map[uint64]uint64{}
 	var open []*wire.DiskStatus
 	for f, state := range e.diskStates(eggs.SpanClass{Class: eggs.ClassAny}) {
 		d := e.served[f.Id]
 		if d == nil || d.Device == "" { // its space is unknown, or it is simulated
-			return 0, false
+			return 0, 0, false
 		}
-		if d.Class == class {
+		if d.Class == c.Class {
 			used[d.Node] += d.Capacity - min(d.Free, d.Capacity)
+			capacity[d.Node] += d.Capacity
 		}
 		// Blocks of flash are rebuilt on other disks if need be.
-		if state != diskClosed && state != diskReadOnly && (d.Class == class || uint8(class) == eggs.ClassFlash) {
+		if state != diskClosed && state != diskReadOnly && (d.Class == c.Class || uint8(c.Class) == eggs.ClassFlash) {
 			open = append(open, d)
 		}
 	}
 	policy := e.spanPolicy()
 	if len(used) < 3 || len(policy) == 0 {
-		return 0, false
+		return 0, 0, false
 	}
 	nodes := slices.Sorted(maps.Keys(used))
 	node = slices.MaxFunc(nodes, func(a, b uint64) int { return cmp.Compare(used[a], used[b]) })
 	parity := policy[len(policy)-1].Parity
-	need, parts := used[node], uint64(1)
+	rebuilt, parts := 1.0, uint64(1) // the share of the node's bytes, and the parts of the headroom
 	if (len(used)-1)*int(parity.P) < parity.Blocks() {
-		need, parts = need/uint64(max(parity.P, 1)), 2
+		rebuilt, parts = 1/float64(max(parity.P, 1)), 2
 	}
 	disks, spare := 0, uint64(0)
 	for _, d := range open {
@@ -138,25 +189,10 @@ func (e *diagnosis) lacksSpaceToRebuild(class uint32) (node uint64, short bool) 
 			disks, spare = disks+1, spare+d.Free-min(d.Free, d.Headroom/parts)
 		}
 	}
-	return node, disks > int(parity.D) && spare < need
-}
-
-// soonTooFewDisks returns a layout that may use a class, and needs disks that are nearly full. With disks of different
-// sizes, that happens long before their sum is full.
-func (e *diagnosis) soonTooFewDisks(class uint32, classes []ClassSpace) (_ eggs.Parity, found bool) {
-	for _, k := range slices.Backward(e.spanPolicy()) {
-		uses := func(class uint32) bool { return k.Class == eggs.ClassAny || k.Class == uint8(class) }
-		roomy := 0
-		for _, c := range classes {
-			if n, _ := slices.BinarySearch(c.Fills, LowSpacePercent); uses(c.Class) {
-				roomy += n
-			}
-		}
-		if uses(class) && roomy < k.Parity.Blocks() {
-			return k.Parity, true
-		}
-	}
-	return eggs.Parity{}, false
+	// The node gets a share of each new byte, at most P blocks of a span. The rest comes out of the spare space.
+	share := min(float64(capacity[node])/float64(c.Capacity), float64(max(parity.P, 1))/float64(parity.Blocks()))
+	left = (float64(spare) - rebuilt*float64(used[node]) + 1) / (rebuilt*share + 1 - share)
+	return node, left, disks > int(parity.D)
 }
 
 func (e *diagnosis) smallFilesInBlocks() {

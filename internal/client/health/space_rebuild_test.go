@@ -38,7 +38,8 @@ func TestSpaceToRebuild(t *testing.T) {
 			if c.change != nil {
 				c.change(e)
 			}
-			if _, short := e.lacksSpaceToRebuild(0); short != (fill >= c.from) {
+			_, left, ok := e.spaceToRebuild(ClassSpace{Capacity: 1000 * c.nodes * c.disks})
+			if short := ok && left <= 0; short != (fill >= c.from) {
 				t.Errorf("%+v: at %d %% it warns: %t", c, fill, short)
 			}
 		}

@@ -213,9 +213,16 @@ func causeAlerts() []Alert {
 		},
 		{
 			"EggsDisksFillUp", "warning", "1h",
-			fmt.Sprintf("(%s(%s) / %s(-deriv(%s[6h])) > 0)\n< %d * 86400",
-				sum, metrics.DiskFree, sum, metrics.DiskFree, metrics.FullInDays),
-			"The disks will be full in {{ $value | humanizeDuration }}.", "disk-full",
+			fmt.Sprintf("((max by (job) (%s) or %s(%s))\n/ %s(-deriv(%s[6h])) > 0) < %d * 86400",
+				metrics.SafeFree, sum, metrics.DiskFree, sum, metrics.DiskFree, metrics.FullInDays),
+			"The safe space will be used up in {{ $value | humanizeDuration }}.", "disk-full",
+		},
+		{
+			"EggsSafeSpaceLow", "warning", "1h",
+			fmt.Sprintf("max by (job) (%s / %s) <= %v", metrics.SafeFree, metrics.SafeCapacity,
+				(100-metrics.LowSpacePercent)/100.0) + unlessFiring(`alertname="EggsDisksFull"`),
+			"Little space is left for files that survive the loss of a node: 'eggs status' says where to add disks.",
+			"disk-full",
 		},
 		{
 			"EggsNodeDown", "warning", "5m",

@@ -76,7 +76,9 @@ func rows() []row {
 			one("Block latency p99", "s", p99(metrics.BlockTime, "method"), "{{method}}"),
 			one("Bad reads", "none", "increase("+of(metrics.DiskBadReads)+"[1h]) > 0", "{{instance}} {{disk}}"),
 			{"Space", "bytes", false, []line{
-				{total(of(metrics.DiskFree)), "free"}, {total(of(metrics.DiskCapacity)), "total"},
+				{total(of(metrics.DiskFree)), "free"},
+				{total(of(metrics.DiskCapacity)), "total"},
+				{"max(" + of(metrics.SafeFree) + ")", "safe"},
 			}},
 			{"Repair", "Bps", false, []line{
 				{total(rate(metrics.RepairedBytes)), "repaired"}, {total(rate(metrics.ScrubbedBytes)), "verified"},

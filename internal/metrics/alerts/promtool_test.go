@@ -246,6 +246,20 @@ func TestAlertsFire(t *testing.T) {
 		{"a stalled log", healthy().with(at(metrics.DataStalled, "b"), "1"+steady), []string{"EggsDataStalled"}},
 		{"no space for metadata", healthy().with(at(metrics.DataShort, "b"), "1"+steady), []string{"EggsDataFolderFull"}},
 		{"a day is left", healthy().all(metrics.DiskFree, "600e9-0.3e9x180"), []string{"EggsDisksFillUp"}},
+		{
+			"a day of safe space is left",
+			healthy().all(metrics.DiskFree, "600e9-0.01e9x180").with(at(metrics.SafeFree, "a"), "50e9"+steady),
+			[]string{"EggsDisksFillUp"},
+		},
+		{
+			"one node of three is nearly full",
+			healthy().with(at(metrics.SafeFree, "a"), "1e11"+steady).with(at(metrics.SafeCapacity, "a"), "1e12"+steady),
+			[]string{"EggsSafeSpaceLow"},
+		},
+		{
+			"it has a fifth left",
+			healthy().with(at(metrics.SafeFree, "a"), "2e11"+steady).with(at(metrics.SafeCapacity, "a"), "1e12"+steady), nil,
+		},
 		{"a month is left", healthy().all(metrics.DiskFree, "600e9-0.01e9x180"), nil},
 		{"one disk is full", healthy().with(at(metrics.DiskFree, "a", "a1"), "0"+steady), nil},
 		{"all disks are full", healthy().all(metrics.DiskFree, "1e9"+steady), []string{"EggsDisksFull"}},

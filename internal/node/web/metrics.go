@@ -7,6 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
 
@@ -25,6 +26,19 @@ func (s *Server) measure(to metrics.Sink) {
 	// The verdict takes a request to every node. If all nodes reported it, a scrape would cost nodes² requests.
 	if slices.ContainsFunc(st.Groups, func(g *wire.GroupStatus) bool { return g.Group == uint32(eggs.CDCGroup) }) {
 		to.Value(metrics.Health, s.health())
+		s.measureSafeSpace(to)
+	}
+}
+
+// measureSafeSpace gives the space for large files under the root's policy.
+func (s *Server) measureSafeSpace(to metrics.Sink) {
+	st, err := s.cluster()
+	if err != nil || len(st.Spans) == 0 {
+		return
+	}
+	if o := placement.NewTable(st.Routes).Outlook(st.Spans[len(st.Spans)-1]); o.IsSafe {
+		to.Value(metrics.SafeFree, float64(o.Raw))
+		to.Value(metrics.SafeCapacity, float64(o.Used+o.Raw))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
+	"eggsfs/internal/metrics"
 )
 
 const (
@@ -33,6 +34,8 @@ type classPanel struct {
 	Fill       int // per cent
 	Low        bool
 	Forecasts  []string
+	Unusable   string // what can't be used safely, and where to add disks; "" if that is little
+	Usable     int    // per cent
 
 	Past, Future string // as SVG has them
 	From, To     string
@@ -41,6 +44,9 @@ type classPanel struct {
 	Columns  []diskColumn
 	DisksAre string
 }
+
+// DiskLimit is the fill in per cent from which a disk's column is marked.
+func (classPanel) DiskLimit() int { return metrics.LowSpacePercent }
 
 type diskColumn struct {
 	Fill int
@@ -51,11 +57,16 @@ func (l *model) space(history *spaceHistory) (p spacePanel) {
 	if u := l.known.usage; u != nil {
 		p.Content = display.Count(u.Files, "file") + " with " + humanize.IBytes(uint64(max(0, u.Bytes)))
 	}
-	for _, c := range health.SpaceByClass(l.st.Nodes) {
+	for _, c := range health.SpaceOf(health.Input{Map: l.st.Routes, Nodes: l.st.Nodes, RootSpans: l.st.Spans}) {
 		samples, fill := history.of(c.Class), health.Fill(c.Free, c.Capacity)
 		panel := classPanel{
-			Name: c.Name, Text: spaceText(c.Free, c.Capacity), Fill: fill, Low: fill >= health.LowSpacePercent,
-			Forecasts: forecasts(samples, c.Free, l.now), WarnAt: health.LowSpacePercent,
+			Name: c.Name, Text: spaceText(c.Free, c.Capacity), Fill: fill, Low: fill >= c.WarnAt, WarnAt: c.WarnAt,
+			Forecasts: forecasts(samples, c.Free-c.Unusable, l.now), Usable: 100,
+		}
+		if share := int(100 * (float64(c.Unusable) / float64(c.Capacity))); share > 0 {
+			panel.Usable -= share
+			panel.Unusable = fmt.Sprintf("%s of that can't be used safely. To use it, add disks to %s.",
+				humanize.IBytes(c.Unusable), c.AddTo)
 		}
 		panel.drawHistory(samples, spaceSample{at: l.now, free: c.Free, capacity: c.Capacity})
 		panel.drawDisks(c.Fills)
@@ -84,12 +95,12 @@ func trendOf(samples []spaceSample, window time.Duration) trend {
 	return trend{over.Round(time.Minute), float64(last.grown-first.grown) / over.Seconds()}
 }
 
-// forecasts says when the free space is used up. It adds the last hour's trend if that is much steeper than the day's.
+// forecasts says when the safe space is used up. It adds the last hour's trend if that is much steeper than the day's.
 func forecasts(samples []spaceSample, free uint64, now time.Time) []string {
 	day, hour := trendOf(samples, trendWindow), trendOf(samples, time.Hour)
 	switch {
 	case free == 0:
-		return []string{"The disks are full."}
+		return []string{"No safe space is left."}
 	case day.over == 0:
 		return []string{"A forecast appears " + display.Age(trendLeast) + " after this node's start."}
 	case hour.rate > 2*max(day.rate, 0):
@@ -150,7 +161,7 @@ func (p *classPanel) drawDisks(fills []int) {
 	columns, last := min(len(fills), maxColumns), len(fills)-1
 	for i := range columns {
 		fill := fills[last-i*len(fills)/columns]
-		p.Columns = append(p.Columns, diskColumn{fill, fill >= health.LowSpacePercent})
+		p.Columns = append(p.Columns, diskColumn{fill, fill >= metrics.LowSpacePercent})
 	}
 	p.DisksAre = display.Count(len(fills), "disk") + ", " + fillRange(fills[0], fills[last])
 }

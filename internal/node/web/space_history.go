@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/metrics"
@@ -30,14 +31,20 @@ type spaceHistory struct {
 	disks   map[uint64]*wire.RouteDisk // of the last sample
 	classes map[uint32][]spaceSample   // the latest last
 	present []uint32                   // the classes in the last sample
+	safe    map[uint32]health.Outlook  // of the last sample
 }
 
-// RecordSpace adds the disks of a cluster map to the history of space. The node calls it once a minute.
-func (s *Server) RecordSpace(now time.Time, routes *wire.Routes) { s.space.record(now, routes) }
+// RecordSpace adds the disks of a cluster map to the history of space. The node calls it once a minute, with the root's
+// span policy.
+func (s *Server) RecordSpace(now time.Time, routes *wire.Routes, policy eggs.SpanPolicy) {
+	s.space.record(now, routes, policy)
+}
 
-func (h *spaceHistory) record(now time.Time, routes *wire.Routes) {
+func (h *spaceHistory) record(now time.Time, routes *wire.Routes, policy eggs.SpanPolicy) {
+	safe := health.Outlooks(routes, policy)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.safe = safe
 	alive := map[uint64]bool{}
 	for _, n := range routes.GetNodes() {
 		alive[n.Id] = n.Alive
@@ -91,8 +98,8 @@ func since(all []spaceSample, from time.Time) []spaceSample {
 	return all[i:]
 }
 
-// SpaceWarnings warns of the storage classes that will soon be full, at the rate of the last six hours and also at that
-// of the last hour. So the warning ends soon after an import.
+// SpaceWarnings warns of the storage classes whose safe space will soon end, at the rate of the last six hours and also
+// at that of the last hour. So the warning ends soon after an import.
 func (s *Server) SpaceWarnings() (all []*wire.Problem) {
 	h := &s.space
 	h.mu.Lock()
@@ -104,10 +111,14 @@ func (s *Server) SpaceWarnings() (all []*wire.Problem) {
 		if long.over < time.Hour || rate <= 0 {
 			continue
 		}
-		if seconds := float64(samples[len(samples)-1].free) / rate; seconds < metrics.FullInDays*86400 {
+		free, o, what := samples[len(samples)-1].free, h.safe[class], "disks will be full"
+		if o.Unusable() > o.Raw/10 { // less is the usual difference between disks
+			what = "the safe space will be used up"
+		}
+		if seconds := float64(free-min(free, o.Unusable())) / rate; seconds < metrics.FullInDays*86400 {
 			all = append(all, &wire.Problem{
 				Code: health.CodeDisksFillUp, Subject: display.Class(class),
-				What:  fmt.Sprintf("disks will be full in %s", display.Age(time.Duration(seconds)*time.Second)),
+				What:  fmt.Sprintf("%s in %s", what, display.Age(time.Duration(seconds)*time.Second)),
 				Doing: "the status page has the forecast; free space or add disks (docs/runbook/disk-full.md)",
 			})
 		}

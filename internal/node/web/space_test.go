@@ -1,12 +1,16 @@
 package web
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
+	"eggsfs/internal/metrics"
 	"eggsfs/wire"
 )
 
@@ -18,7 +22,7 @@ func historyOf(minutes uint64, at func(minute uint64) (used, capacity uint64)) [
 		h.record(noon.Add(-time.Duration(minutes-m)*time.Minute), &wire.Routes{
 			Nodes: []*wire.RouteNode{{Id: 1, Alive: true}},
 			Disks: []*wire.RouteDisk{{Id: 1, Node: 1, Capacity: capacity << 20, Free: (capacity - used) << 20}},
-		})
+		}, nil)
 	}
 	return h.of(0)
 }
@@ -90,3 +94,49 @@ func TestNoBackupsOnPage(t *testing.T) {
 		t.Errorf("the page says it %d times", n)
 	}
 }
+
+// unequal has three nodes of four disks, which have so many GiB each in use. Those of the third are half as large.
+func unequal(used uint64) *client.ClusterStatus {
+	st := &client.ClusterStatus{
+		Routes: &wire.Routes{Leaders: make([]uint64, eggs.Groups)},
+		Spans:  eggs.SpanPolicy{{MaxSize: 32 << 20, Parity: eggs.Parity{D: 4, P: 2}}},
+	}
+	facts := &wire.Facts{Version: 1}
+	for i, size := range []uint64{100, 100, 50} {
+		n := &wire.NodeStatus{Id: uint64(i+1) << 32, Address: fmt.Sprint("<b>", i+1), Facts: facts}
+		st.Nodes = append(st.Nodes, n)
+		st.Routes.Nodes = append(st.Routes.Nodes, &wire.RouteNode{Id: n.Id, Address: n.Address, Alive: true})
+		for id := n.Id; id < n.Id+4; id++ {
+			d := &wire.RouteDisk{
+				Id: id, Node: n.Id, Domain: n.Address, Capacity: size << 30, Free: (size - used) << 30, Writable: true,
+			}
+			st.Routes.Disks, facts.Disks = append(st.Routes.Disks, d), append(facts.Disks, &wire.DiskFact{Id: id, Node: n.Id})
+			n.Disks = append(n.Disks, &wire.DiskStatus{Id: id, Node: n.Id, Capacity: d.Capacity, Free: d.Free, Writable: true})
+		}
+	}
+	return st
+}
+
+// TestUnequalNodes: the page, the forecast and the metrics follow the safe space. By the sum of the disks, the space
+// would last twice as long.
+func TestUnequalNodes(t *testing.T) {
+	s := serverOf(shows{st: unequal(21)})
+	for hours, used := range []uint64{20, 21} {
+		st := unequal(used)
+		s.RecordSpace(time.Now().Add(time.Duration(hours-1)*time.Hour), st.Routes, st.Spans)
+	}
+	inOrder(t, ask(s, "/", t.Context()).Body.String(), "400 GiB of that can't be used safely",
+		"add disks to node 00000003 at <b>3", "Full in 29 h", "warning at 51 %, unsafe above 60 %")
+	if w := s.SpaceWarnings(); len(w) != 1 || !strings.HasPrefix(w[0].What, "the safe space will be used up in 29 h") {
+		t.Errorf("the warnings are %v", w)
+	}
+	got := values{}
+	if s.measureSafeSpace(got); got[metrics.SafeFree] != 12*29<<30 || got[metrics.SafeCapacity] != 600<<30 {
+		t.Errorf("the metrics are %v", got)
+	}
+}
+
+type values map[*metrics.Metric]float64
+
+func (v values) Value(m *metrics.Metric, x float64, _ ...string)    { v[m] = x }
+func (values) Durations(*metrics.Metric, metrics.Counts, ...string) {}

@@ -52,13 +52,23 @@ groups:
           runbook_url: docs/runbook/disk-full.md
       - alert: EggsDisksFillUp
         expr: |-
-          (sum by (job) (eggsfs_disk_free_bytes) / sum by (job) (-deriv(eggsfs_disk_free_bytes[6h])) > 0)
-          < 3 * 86400
+          ((max by (job) (eggsfs_cluster_safe_free_bytes) or sum by (job) (eggsfs_disk_free_bytes))
+          / sum by (job) (-deriv(eggsfs_disk_free_bytes[6h])) > 0) < 3 * 86400
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: "The disks will be full in {{ $value | humanizeDuration }}."
+          summary: "The safe space will be used up in {{ $value | humanizeDuration }}."
+          runbook_url: docs/runbook/disk-full.md
+      - alert: EggsSafeSpaceLow
+        expr: |-
+          max by (job) (eggsfs_cluster_safe_free_bytes / eggsfs_cluster_safe_capacity_bytes) <= 0.15
+          unless on (job) ALERTS{alertstate="firing", alertname="EggsDisksFull"}
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Little space is left for files that survive the loss of a node: 'eggs status' says where to add disks."
           runbook_url: docs/runbook/disk-full.md
       - alert: EggsNodeDown
         expr: |-
