@@ -167,6 +167,9 @@ when no file needs them. Ctrl-C stops waiting, but the drain continues. --undo c
 				return err
 			}
 			id := eggs.DiskID(f.Id)
+			if !undo {
+				o.warnOfRisk(m, "disk "+id.String(), id)
+			}
 			if undo || noWait {
 				o.sayDraining(ctx, m, "disk "+id.String(), !undo, id)
 				return nil

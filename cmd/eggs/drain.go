@@ -28,6 +28,13 @@ func (o *options) sayDraining(ctx context.Context, m *membership.View, name stri
 	}
 }
 
+// warnOfRisk warns if the drain of disks puts files at risk.
+func (o *options) warnOfRisk(m *membership.View, name string, disks ...eggs.DiskID) {
+	if risk := m.DrainRisk(disks); risk != "" {
+		o.warn("%s: %s", name, risk)
+	}
+}
+
 // waitDrained waits until nothing is left. Every 10 s it says how much is, with an estimate of the time.
 func (o *options) waitDrained(
 	ctx context.Context, c *client.Client, name string, remainder func(*membership.View) (membership.Remainder, error),
@@ -132,6 +139,10 @@ func delayText(d membership.Delay) string {
 	if d.Unmoved > 0 {
 		all = append(all, fmt.Sprintf("%d files are not moved yet: 'eggs migrate' moves them now, or says why it "+
 			"can't", d.Unmoved))
+	}
+	if d.Unmoved > 0 && d.Unreadable > 0 {
+		all = append(all, fmt.Sprintf("%d files of the cluster are unavailable or lost, and their blocks can't move: "+
+			"bring back their other disks, or delete the files, which 'eggs explain -r /' lists", d.Unreadable))
 	}
 	if d.Writing > 0 {
 		all = append(all, fmt.Sprintf("%d files are under construction: a span moves once its writer has finished it, "+

@@ -58,6 +58,7 @@ var refusalAdvice = map[membership.Reason]string{
 	membership.LosesMajority:     ": start its other nodes first",
 	membership.LosesFiles:        ": have a node serve the missing disks again" + orAcceptDataLoss,
 	membership.BlocksRebuild:     ": bring them back first" + orAcceptDataLoss,
+	membership.PutsFilesAtRisk:   "; or give --accept-risk; nothing was changed",
 	membership.FilesNotCounted:   "; try again later" + orAcceptDataLoss,
 }
 

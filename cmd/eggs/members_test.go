@@ -41,6 +41,7 @@ func TestDelayText(t *testing.T) {
 	for want, d := range map[string]membership.Delay{
 		"no file has blocks there": {},
 		"retire-after":             {Hold: "set retire-after"},
+		"unavailable or lost":      {Unmoved: 2, Unreadable: 1},
 		"takes a minute or two":    {Erasing: true},
 	} {
 		if got := delayText(d); !strings.Contains(got, want) {

@@ -92,12 +92,13 @@ and the newest protocol that it supports ('eggs status' shows the cluster's prot
 }
 
 func nodeDrainCommand(o *options) *cobra.Command {
-	var undo, noWait bool
+	var undo, noWait, acceptRisk bool
 	cmd := &cobra.Command{
 		Use: "drain NODE", Short: "move all replicas and blocks off a node, without downtime",
 		Args: args(cobra.ExactArgs(1)),
 		Long: `drain moves a node's replicas, leaderships and blocks to the other nodes and waits until it
-is empty; 'eggs node remove' can then remove it. It is refused if too few nodes would remain.
+is empty; 'eggs node remove' can then remove it. It is refused if too few nodes would remain,
+or if they could not hold the files so that these survive the loss of another node or rack.
 Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 
 ` + exitCodes,
@@ -106,10 +107,15 @@ Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 			if err != nil {
 				return err
 			}
-			if err := m.DrainNode(ctx, f, !undo); err != nil {
+			name := "node " + eggs.NodeID(f.Id).String()
+			if undo {
+				err = m.UndrainNode(ctx, f)
+			} else if err = m.DrainNode(ctx, f, acceptRisk); err == nil {
+				o.warnOfRisk(m, name, m.DisksOf(f.Id)...)
+			}
+			if err != nil {
 				return explainRefusal("eggs node drain", a[0], err)
 			}
-			name := "node " + eggs.NodeID(f.Id).String()
 			if undo || noWait {
 				o.sayDraining(ctx, m, name, !undo, m.DisksOf(f.Id)...)
 				return nil
@@ -119,6 +125,7 @@ Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 			})
 		}),
 	}
+	cmd.Flags().BoolVar(&acceptRisk, "accept-risk", false, "drain even if that puts files at risk")
 	cmd.Flags().BoolVar(&undo, "undo", false, "cancel the drain")
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return without waiting for the drain to finish")
 	return cmd

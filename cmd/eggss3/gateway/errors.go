@@ -26,6 +26,7 @@ var codes = map[eggs.Kind]s3err.ErrorCode{
 	eggs.Locked:        s3err.ErrSlowDown,
 	eggs.Busy:          s3err.ErrSlowDown,
 	eggs.Unavailable:   s3err.ErrSlowDown,
+	eggs.BadDisk:       s3err.ErrSlowDown, // too many disks are away
 	eggs.Timeout:       s3err.ErrSlowDown,
 	eggs.Indeterminate: s3err.ErrSlowDown,
 	eggs.Expired:       s3err.ErrSlowDown,

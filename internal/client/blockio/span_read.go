@@ -415,7 +415,7 @@ func (sr *SpanRead) tooFewBlocks(missing int) error {
 		}
 	}
 	if kind == eggs.Other {
-		kind = eggs.Unavailable // blocks were only avoided
+		kind, all = eggs.Unavailable, errors.New("too many of its disks are away or retired: 'eggs status' names them")
 	}
 	return &eggs.Error{Op: "client.ReadAt", Inode: sr.file, Kind: kind, Err: fmt.Errorf(
 		"span at %d of %s lacks %d good blocks: %v", sr.span.Offset, sr.span.Layout.Parity, missing, all)}

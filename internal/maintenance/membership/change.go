@@ -31,14 +31,20 @@ func (v *View) CheckCoordinator() error {
 	}
 }
 
-// DrainNode starts or cancels the drain of a node.
-func (v *View) DrainNode(ctx context.Context, f *wire.NodeFact, on bool) error {
-	if on {
-		if err := v.checkVotersFit(f); err != nil {
-			return err
-		}
+// DrainNode starts the drain of a node. Unless acceptRisk is set, it refuses one that would put files at risk.
+func (v *View) DrainNode(ctx context.Context, f *wire.NodeFact, acceptRisk bool) error {
+	if err := v.checkVotersFit(f); err != nil {
+		return err
 	}
-	return v.putNode(ctx, &wire.NodeFact{Id: f.Id, Draining: on}, MaskDraining)
+	if risk := v.DrainRisk(v.DisksOf(f.Id)); risk != "" && !acceptRisk && !f.Draining {
+		return refuse(PutsFilesAtRisk, eggs.NodeID(f.Id), "%s", risk)
+	}
+	return v.putNode(ctx, &wire.NodeFact{Id: f.Id, Draining: true}, MaskDraining)
+}
+
+// UndrainNode cancels the drain of a node.
+func (v *View) UndrainNode(ctx context.Context, f *wire.NodeFact) error {
+	return v.putNode(ctx, &wire.NodeFact{Id: f.Id}, MaskDraining)
 }
 
 // checkVotersFit fails if the other nodes are too few for the voters of each group.

@@ -50,8 +50,8 @@ func reasonOf(err error) Reason {
 // client), even if the operator accepts data loss.
 func TestRefusalsFromFacts(t *testing.T) {
 	node := &wire.NodeFact{Id: 3}
-	drain := func(v *View) error { return v.DrainNode(t.Context(), node, true) }
-	undo := func(v *View) error { return v.DrainNode(t.Context(), node, false) }
+	drain := func(v *View) error { return v.DrainNode(t.Context(), node, false) }
+	undo := func(v *View) error { return v.UndrainNode(t.Context(), node) }
 	remove := func(v *View) error { return v.RemoveNode(t.Context(), node) }
 	lose := func(v *View) error { return v.DeclareNodeLost(t.Context(), node, LossOptions{AcceptDataLoss: true}) }
 	for _, x := range []struct {

@@ -112,6 +112,8 @@ type Delay struct {
 	Writing int    // files under construction
 	Hold    string // if not "", no block is erased after a restore; for people
 	Erasing bool   // moved or deleted blocks wait to be erased
+
+	Unreadable int // unavailable and lost files in the whole cluster
 }
 
 // DrainDelay returns what the drain of disks waits for.
@@ -121,6 +123,7 @@ func (v *View) DrainDelay(ctx context.Context, disks []eggs.DiskID) (Delay, erro
 		return Delay{}, err
 	}
 	d := Delay{Unmoved: left.Linked, Writing: left.Writing, Hold: health.HoldNote(v.Facts, eggs.TimeOf(time.Now()))}
+	d.Unreadable = int(v.status.Safety.GetUnavailable().GetFiles() + v.status.Safety.GetLost().GetFiles())
 	d.Erasing = d.Hold == "" && left.Expired > 0 && !slices.ContainsFunc(disks, v.keepsGarbage)
 	return d, nil
 }

@@ -57,7 +57,7 @@ func TestDrainNamesRestoreHold(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	for ends, held := range map[time.Duration]bool{time.Hour: true, -time.Hour: false} {
 		facts := &wire.Facts{RetireAfterNs: -time.Now().Add(ends).UnixNano()}
-		d, err := (&View{client: c, Facts: facts}).DrainDelay(t.Context(), nil)
+		d, err := (&View{client: c, Facts: facts, status: &client.ClusterStatus{}}).DrainDelay(t.Context(), nil)
 		if err != nil || strings.Contains(d.Hold, "retire-after") != held {
 			t.Errorf("the hold ends in %v, and the drain waits for %+v, %v", ends, d, err)
 		}

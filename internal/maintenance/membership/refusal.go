@@ -27,6 +27,7 @@ const (
 	LosesFiles                          // files would have too few blocks left
 	BlocksRebuild                       // files could not be rebuilt while other disks are down
 	FilesNotCounted                     // it is unknown which files would be lost
+	PutsFilesAtRisk                     // the other nodes can't hold the stored bytes safely
 )
 
 // Refusal is the error of a change that is not safe. Nothing was changed.

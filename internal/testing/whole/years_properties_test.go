@@ -27,6 +27,8 @@ const (
 	purgeHelps     = "a purge makes the cluster writable"
 	checkEnds      = "a returning disk is checked within a minute"
 	hardMountWaits = "a hard mount waits for unplugged disks"
+	dfIsSafe       = "what df offers fits, and survives the loss of a node"
+	drainIsSafe    = "a drain is refused, or leaves no file at risk"
 )
 
 // notification returns the problems and warnings that `eggs status --notify` sends.

@@ -138,7 +138,10 @@ func runYears(t *testing.T, seed uint64) {
 		y.skip(time.Duration(i+1)*interval - y.age())
 	}
 	y.checkLeaks()
-	if y.nodes == leastNodes { // where it takes least processor time
+	switch { // where they take least processor time
+	case y.disksEach == 4 && seed%2 == 1, y.disksEach == 3 && os.Getenv(shortYearsEnv) == "":
+		y.checkGrowth()
+	case y.nodes == leastNodes:
 		y.checkRestore()
 	}
 	fmt.Printf("%d nodes, %d days, in %.0f s of CPU time: %s\n", y.nodes, y.age()/day,

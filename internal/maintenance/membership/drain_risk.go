@@ -1,0 +1,74 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/model/placement"
+	"eggsfs/internal/model/safety"
+	"eggsfs/wire"
+)
+
+// DrainRisk says why the stored files would not survive the loss of a failure domain without some disks, and what to
+// add. It returns "" if the other disks can hold them safely, or are in too few domains for that to be possible.
+func (v *View) DrainRisk(disks []eggs.DiskID) string {
+	routes, leaving := v.status.Routes, clusterfacts.LeavingDisks(v.Facts)
+	for _, d := range disks {
+		leaving[d] = clusterfacts.Draining
+	}
+	table := placement.NewTable(routes)
+	for _, o := range health.Outlooks(routes, v.status.Spans) {
+		var rooms []placement.Room
+		domains, moves := map[string]bool{}, false
+		for d := range table.All() {
+			_, leaves := leaving[eggs.DiskID(d.Id)]
+			switch {
+			case o.Spans.Class != eggs.ClassAny && uint8(d.Class) != o.Spans.Class:
+			case leaves:
+				moves = moves || slices.Contains(disks, eggs.DiskID(d.Id)) && v.needsSpace(d, leaving)
+			case d.Capacity > 0:
+				rooms, domains[d.Domain] = append(rooms, placement.Room{Domain: d.Domain, Bytes: holds(d)}), true
+			}
+		}
+		if !moves || len(domains) < safety.SurvivingDomains || !table.CanBeSafe(o.Spans) {
+			continue
+		}
+		if s := placement.SafeSpace(rooms, o.Spans.Parity); s.Wide < o.Used {
+			return fmt.Sprintf("files would be at risk: the disks hold %s, and those that stay can hold only %s of that "+
+				"safely; add disks to %s, or delete files", humanize.IBytes(o.Used), humanize.IBytes(s.Wide),
+				health.WhereToAdd(routes, s, o.Used))
+		}
+	}
+	return ""
+}
+
+// holds returns the most bytes that a disk has after a drain of others.
+func holds(d *wire.RouteDisk) uint64 {
+	used := d.Capacity - min(d.Free, d.Capacity)
+	if !d.Writable {
+		return used
+	}
+	return max(used, d.Capacity-min(d.Headroom, d.Capacity))
+}
+
+// needsSpace reports whether the drain of a disk takes space from the others. It does not if the disk is empty, or
+// shares its device with one that stays, as in a trial on one machine.
+func (v *View) needsSpace(d *wire.RouteDisk, leaving map[eggs.DiskID]clusterfacts.Leaving) bool {
+	own := v.served[d.Id]
+	if own == nil {
+		return true
+	}
+	for id, other := range v.served {
+		_, leaves := leaving[eggs.DiskID(id)]
+		if !leaves && other.Node != own.Node && other.Device == own.Device &&
+			v.Host(other.Node) == v.Host(own.Node) {
+			return false
+		}
+	}
+	return own.Blocks > 0
+}
