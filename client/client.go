@@ -112,7 +112,7 @@ type Client struct {
 
 	preparing [eggs.Groups]atomic.Bool // Prepare is running
 	shortages blockio.Shortages
-	disks     placement.Cache
+	outlooks  placement.OutlookCache
 	lastFacts delta.FactsCache
 	policy    policyCache
 	quotas    *quota.Caches

@@ -27,7 +27,7 @@ func (c *Client) StatFSIn(ctx context.Context, dir eggs.InodeID) (StatFS, error)
 			s.Capacity += int64(d.Capacity)
 		}
 	}
-	o := c.disks.Table(routes).Outlook(k)
+	o := c.outlooks.Get(routes, k)
 	s.Free = int64(float64(o.Fits) * s.Expansion)
 	s.Unsafe = max(0, s.Free-int64(float64(o.Bytes)*s.Expansion))
 	return s, nil

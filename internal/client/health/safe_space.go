@@ -36,11 +36,11 @@ func Outlooks(routes *wire.Routes, policy eggs.SpanPolicy) map[uint32]Outlook {
 			largest = d.Class
 		}
 	}
-	table, all := placement.NewTable(routes), map[uint32]Outlook{}
+	all := map[uint32]Outlook{}
 	for _, k := range slices.Backward(policy) {
 		class := cmp.Or(uint32(k.Class), largest)
 		if _, ok := all[class]; !ok && capacity[class] > 0 && !k.Parity.Inline() {
-			all[class] = Outlook{table.Outlook(k), k}
+			all[class] = Outlook{placement.OutlookOf(routes, k), k}
 		}
 	}
 	return all

@@ -84,7 +84,7 @@ func randomSite(rnd *rand.Rand) *site {
 	return s
 }
 
-func (s *site) outlook() placement.Outlook { return placement.NewTable(s.routes).Outlook(s.spans) }
+func (s *site) outlook() placement.Outlook { return placement.OutlookOf(s.routes, s.spans) }
 
 func (s *site) renewMap() {
 	s.routes = &wire.Routes{Nodes: s.routes.Nodes, Disks: slices.Clone(s.routes.Disks)}

@@ -21,21 +21,19 @@ func (v *View) DrainRisk(disks []eggs.DiskID) string {
 	for _, d := range disks {
 		leaving[d] = clusterfacts.Draining
 	}
-	table := placement.NewTable(routes)
 	for _, o := range health.Outlooks(routes, v.status.Spans) {
 		var rooms []placement.Room
 		domains, moves := map[string]bool{}, false
-		for d := range table.All() {
+		for d := range placement.DisksFor(routes, o.Spans) {
 			_, leaves := leaving[eggs.DiskID(d.Id)]
 			switch {
-			case o.Spans.Class != eggs.ClassAny && uint8(d.Class) != o.Spans.Class:
 			case leaves:
 				moves = moves || slices.Contains(disks, eggs.DiskID(d.Id)) && v.needsSpace(d, leaving)
 			case d.Capacity > 0:
 				rooms, domains[d.Domain] = append(rooms, placement.Room{Domain: d.Domain, Bytes: holds(d)}), true
 			}
 		}
-		if !moves || len(domains) < safety.SurvivingDomains || !table.CanBeSafe(o.Spans) {
+		if !moves || len(domains) < safety.SurvivingDomains || !placement.CanBeSafe(routes, o.Spans) {
 			continue
 		}
 		if s := placement.SafeSpace(rooms, o.Spans.Parity); s.Wide < o.Used {

@@ -2,7 +2,10 @@ package placement
 
 import (
 	"cmp"
+	"iter"
+	"maps"
 	"slices"
+	"sync"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/safety"
@@ -19,19 +22,12 @@ type Outlook struct {
 	Used, Free uint64 // of the disks that the class allows, writable or not
 }
 
-// Outlook returns the space for a class of spans. It computes that once.
-func (t *Table) Outlook(k eggs.SpanClass) Outlook {
-	t.outlookMu.Lock()
-	defer t.outlookMu.Unlock()
-	k.MaxSize = 0
-	o, ok := t.outlooks[k]
-	if ok {
-		return o
-	}
-	o.IsSafe = t.knowsAllNodes() && t.CanBeSafe(k)
-	rooms := make([]Room, 0, len(t.disks))
-	for i := range t.disks {
-		if d := &t.disks[i]; setOf(k.Class).has(d) && (d.alive || o.IsSafe) {
+// OutlookOf returns the space for a class of spans. It needs no Table, which would take longer to make.
+func OutlookOf(routes *wire.Routes, k eggs.SpanClass) (o Outlook) {
+	o.IsSafe = knowsAllNodes(routes) && CanBeSafe(routes, k)
+	rooms := make([]Room, 0, len(routes.GetDisks()))
+	for d, isUp := range DisksFor(routes, k) {
+		if isUp || o.IsSafe {
 			o.Used, o.Free = o.Used+d.Capacity-min(d.Free, d.Capacity), o.Free+d.Free
 			if d.Writable {
 				rooms = append(rooms, Room{d.Domain, d.Free})
@@ -42,39 +38,96 @@ func (t *Table) Outlook(k eggs.SpanClass) Outlook {
 	if o.Fits = o.Bytes; o.IsSafe {
 		o.Space = SafeSpace(rooms, k.Parity)
 	}
-	t.outlooks[k] = o
 	return o
+}
+
+// DisksFor yields the disks that a class of spans may use, and whether their nodes are up. A node that is down may
+// still list a disk that has moved to another, which is left out.
+func DisksFor(routes *wire.Routes, k eggs.SpanClass) iter.Seq2[*wire.RouteDisk, bool] {
+	return func(yield func(*wire.RouteDisk, bool) bool) {
+		down := downNodes(routes)
+		var uncertain []*wire.RouteDisk
+		hasMoved := map[uint64]bool{}
+		for _, d := range routes.GetDisks() {
+			if down[d.Node] {
+				uncertain, hasMoved[d.Id] = append(uncertain, d), false
+			}
+		}
+		allows := func(d *wire.RouteDisk) bool { return d.Node != 0 && setOf(k.Class).has(&disk{RouteDisk: d}) }
+		for _, d := range routes.GetDisks() {
+			if down[d.Node] {
+				continue
+			}
+			if _, isListedTwice := hasMoved[d.Id]; isListedTwice {
+				hasMoved[d.Id] = true
+			}
+			if allows(d) && !yield(d, true) {
+				return
+			}
+		}
+		for _, d := range uncertain {
+			if !hasMoved[d.Id] && allows(d) && !yield(d, false) {
+				return
+			}
+		}
+	}
+}
+
+func downNodes(routes *wire.Routes) map[uint64]bool {
+	down := map[uint64]bool{}
+	for _, n := range routes.GetNodes() {
+		if !n.Alive {
+			down[n.Id] = true
+		}
+	}
+	return down
 }
 
 // knowsAllNodes reports whether the map has the disks of the nodes that are down. A node does not learn them if it
 // starts later.
-func (t *Table) knowsAllNodes() bool {
-	if len(t.disks) >= int(t.routes.GetMemberDisks()) {
-		return true
+func knowsAllNodes(routes *wire.Routes) bool {
+	unknown := downNodes(routes)
+	for _, d := range routes.GetDisks() {
+		delete(unknown, d.Node)
 	}
-	hasDisks := map[uint64]bool{}
-	for i := 0; i < len(t.disks); i = t.disks[i].node.hi {
-		hasDisks[t.disks[i].Node] = true
-	}
-	isUnknown := func(n *wire.RouteNode) bool { return !n.Alive && !hasDisks[n.Id] }
-	return !slices.ContainsFunc(t.routes.GetNodes(), isUnknown)
+	return len(unknown) == 0 || len(routes.GetDisks()) >= int(routes.GetMemberDisks())
 }
 
 // CanBeSafe reports whether a class of spans would survive the loss of a failure domain if all disks had room, in a
 // cluster with enough domains for that.
-func (t *Table) CanBeSafe(k eggs.SpanClass) bool {
-	var counts []int
-	disks := 0
-	for domain := range runs(t.disks, extent{0, len(t.disks)}, func(d disk) extent { return d.domain }) {
-		n := 0
-		for i := domain.lo; i < domain.hi; i++ {
-			if d := &t.disks[i]; setOf(k.Class).has(d) && d.Capacity > 0 {
-				n++
-			}
+func CanBeSafe(routes *wire.Routes, k eggs.SpanClass) bool {
+	counts, disks := map[string]int{}, 0
+	for d := range DisksFor(routes, k) {
+		if d.Capacity > 0 {
+			counts[d.Domain]++
+			disks++
 		}
-		counts, disks = append(counts, n), disks+n
 	}
 	layout, ok := k.Parity.Fit(disks)
-	domains := cmp.Or(int(t.routes.GetMemberDomains()), len(counts))
-	return ok && domains >= safety.SurvivingDomains && places(counts, int(layout.P)) >= layout.Blocks()
+	return ok && cmp.Or(int(routes.GetMemberDomains()), len(counts)) >= safety.SurvivingDomains &&
+		places(slices.Collect(maps.Values(counts)), int(layout.P)) >= layout.Blocks()
+}
+
+// OutlookCache keeps the outlooks of the latest cluster map. The zero value is ready to use, and it is safe for
+// concurrent use.
+type OutlookCache struct {
+	mu      sync.Mutex
+	routes  *wire.Routes
+	byClass map[eggs.SpanClass]Outlook
+}
+
+// Get returns OutlookOf. Maps that differ only in their leaders share the result.
+func (c *OutlookCache) Get(routes *wire.Routes, k eggs.SpanClass) Outlook {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byClass == nil || c.routes != routes && !sameDisks(c.routes, routes) {
+		c.byClass = map[eggs.SpanClass]Outlook{}
+	}
+	c.routes = routes
+	o, ok := c.byClass[k]
+	if !ok {
+		o = OutlookOf(routes, k)
+		c.byClass[k] = o
+	}
+	return o
 }

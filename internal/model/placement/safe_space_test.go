@@ -91,6 +91,12 @@ func TestOutlook(t *testing.T) {
 			down(r)
 			r.Disks = slices.Delete(r.Disks, 8, 12)
 		}, false, 13, 13},
+		{"its disks have moved to another", 3, fourPlusTwo, func(r *wire.Routes) {
+			r.Nodes = append(r.Nodes, &wire.RouteNode{Id: 9})
+			for _, d := range r.Disks[:4] {
+				r.Disks = append(r.Disks, &wire.RouteDisk{Id: d.Id, Node: 9, Free: d.Free, Writable: true})
+			}
+		}, true, 8, 13},
 		{"a node is closed", 3, fourPlusTwo, func(r *wire.Routes) {
 			for _, d := range r.Disks[8:] {
 				d.Writable = false
@@ -103,7 +109,7 @@ func TestOutlook(t *testing.T) {
 		r := filled(fakeRoutes(row.nodes, 4), func(d *wire.RouteDisk) float64 { return 0.5 + 0.25*float64(1/d.Node) })
 		r.MemberDisks, r.MemberDomains = uint32(len(r.Disks)), uint32(row.nodes)
 		row.change(r)
-		o := NewTable(r).Outlook(eggs.SpanClass{Parity: row.k})
+		o := OutlookOf(r, eggs.SpanClass{Parity: row.k})
 		if o.IsSafe != row.isSafe || (o.Bytes+1024)/unit != row.bytes || (o.Fits+1024)/unit != row.fits {
 			t.Errorf("%s: safe %t, %d of %d units; want %t, %d of %d",
 				row.what, o.IsSafe, o.Bytes/unit, o.Fits/unit, row.isSafe, row.bytes, row.fits)
@@ -118,13 +124,13 @@ func BenchmarkOutlook(b *testing.B) {
 		r := inRacks(filled(fakeRoutes(1024, 100), func(*wire.RouteDisk) float64 { return rnd.Float64() }), racks)
 		b.Run(fmt.Sprint("first/domains=", racks), func(b *testing.B) {
 			for b.Loop() {
-				NewTable(r).Outlook(k)
+				OutlookOf(r, k)
 			}
 		})
 		b.Run(fmt.Sprint("again/domains=", racks), func(b *testing.B) {
-			var c Cache
+			var c OutlookCache
 			for b.Loop() {
-				c.Table(r).Outlook(k)
+				c.Get(r, k)
 			}
 		})
 	}

@@ -23,9 +23,6 @@ type Table struct {
 	// flashFirst means that a mixed cluster has more flash than other capacity, so that large spans need it too.
 	flashFirst bool
 	pools      [sets][sizeClasses]lazyPool
-
-	outlookMu sync.Mutex
-	outlooks  map[eggs.SpanClass]Outlook // without MaxSize
 }
 
 // disk is an entry of a Table.
@@ -54,7 +51,6 @@ func (d *disk) fill() float64 { return 1 - float64(d.Free)/d.size() }
 // NewTable indexes a cluster map, which must not change afterwards.
 func NewTable(routes *wire.Routes) *Table {
 	t := &Table{routes: routes, index: make(map[eggs.DiskID]int, len(routes.GetDisks()))}
-	t.outlooks = map[eggs.SpanClass]Outlook{}
 	t.disks = sortedDisks(distinctDisks(routes, t.index))
 	for domain := range runs(t.disks, extent{0, len(t.disks)}, func(d disk) string { return d.Domain }) {
 		for node := range runs(t.disks, domain, locationOf) {

@@ -36,7 +36,7 @@ func (s *Server) measureSafeSpace(to metrics.Sink) {
 	if err != nil || len(st.Spans) == 0 {
 		return
 	}
-	if o := placement.NewTable(st.Routes).Outlook(st.Spans[len(st.Spans)-1]); o.IsSafe {
+	if o := placement.OutlookOf(st.Routes, st.Spans[len(st.Spans)-1]); o.IsSafe {
 		to.Value(metrics.SafeFree, float64(o.Raw))
 		to.Value(metrics.SafeCapacity, float64(o.Used+o.Raw))
 	}
