@@ -4,16 +4,12 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/safety"
 )
 
-const (
-	// headroomShare is the part of a disk that repair leaves to writers: one in so many. The status warns of low space
-	// before a disk is that full.
-	headroomShare = 10
-	// headroomPerBlock limits the headroom of a disk with few blocks, so that other data on a shared file system does
-	// not stop the repair of a small cluster. It is more than a tenth of the default policy's largest blocks.
-	headroomPerBlock = 4 << 20
-)
+// headroomPerBlock limits the headroom of a disk with few blocks, so that other data on a shared file system does
+// not stop the repair of a small cluster. It is more than a tenth of the default policy's largest blocks.
+const headroomPerBlock = 4 << 20
 
 // headroom returns wire.DiskStatus.Headroom. It changes in large steps, since each change is sent to all clients.
 func headroom(capacity, blocks uint64) uint64 {
@@ -21,7 +17,7 @@ func headroom(capacity, blocks uint64) uint64 {
 	for rounded < blocks {
 		rounded *= 4
 	}
-	return min(capacity/headroomShare, rounded*headroomPerBlock)
+	return min(capacity/safety.HeadroomShare, rounded*headroomPerBlock)
 }
 
 // checkHeadroom fails with Kind NoSpace if the puts that were admitted reach into the headroom, or its last half.

@@ -616,6 +616,7 @@ type RouteDisk struct {
 	Domain        string                 `protobuf:"bytes,7,opt,name=domain,proto3" json:"domain,omitempty"`
 	Seeks         bool                   `protobuf:"varint,8,opt,name=seeks,proto3" json:"seeks,omitempty"`       // as in DiskStatus
 	Headroom      uint64                 `protobuf:"varint,9,opt,name=headroom,proto3" json:"headroom,omitempty"` // as in DiskStatus
+	Paused        bool                   `protobuf:"varint,10,opt,name=paused,proto3" json:"paused,omitempty"`    // it is not writable, but no operator has closed it: it loads, hangs or is absent. Since version 30
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -711,6 +712,13 @@ func (x *RouteDisk) GetHeadroom() uint64 {
 		return x.Headroom
 	}
 	return 0
+}
+
+func (x *RouteDisk) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
 }
 
 // NodeStatus is a node's report about itself.
@@ -4536,7 +4544,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05alive\x18\x03 \x01(\bR\x05alive\x12\x16\n" +
-	"\x06domain\x18\x04 \x01(\tR\x06domain\"\xdb\x01\n" +
+	"\x06domain\x18\x04 \x01(\tR\x06domain\"\xf3\x01\n" +
 	"\tRouteDisk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x06R\x04node\x12\x14\n" +
@@ -4546,7 +4554,9 @@ const file_wire_node_proto_rawDesc = "" +
 	"\bwritable\x18\x06 \x01(\bR\bwritable\x12\x16\n" +
 	"\x06domain\x18\a \x01(\tR\x06domain\x12\x14\n" +
 	"\x05seeks\x18\b \x01(\bR\x05seeks\x12\x1a\n" +
-	"\bheadroom\x18\t \x01(\x04R\bheadroom\"\x98\x01\n" +
+	"\bheadroom\x18\t \x01(\x04R\bheadroom\x12\x16\n" +
+	"\x06paused\x18\n" +
+	" \x01(\bR\x06paused\"\x98\x01\n" +
 	"\rGetNodeStatus\x12\x1f\n" +
 	"\vgroups_only\x18\x01 \x01(\bR\n" +
 	"groupsOnly\x12)\n" +

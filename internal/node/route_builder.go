@@ -34,6 +34,7 @@ type routeBuilder struct {
 
 	// From the facts.
 	gone, closed map[uint64]bool // nodes that are removed; disks that take no new blocks
+	absent       map[uint64]bool // closed disks that open again by themselves
 	defaults     *wire.Routes    // has only what SetDefaultsFrom sets
 }
 
@@ -76,16 +77,17 @@ func (b *routeBuilder) build(in routeSources) *wire.Routes {
 }
 
 func (b *routeBuilder) readFacts(facts *wire.Facts) {
-	b.gone, b.closed, b.defaults = map[uint64]bool{}, map[uint64]bool{}, &wire.Routes{}
+	b.gone, b.closed, b.absent = map[uint64]bool{}, map[uint64]bool{}, map[uint64]bool{}
+	b.defaults = &wire.Routes{}
 	for _, f := range facts.GetNodes() {
 		b.gone[f.Id] = f.Removed
 	}
-	for d := range clusterfacts.LeavingDisks(facts) {
-		b.closed[uint64(d)] = true
+	for d, why := range clusterfacts.LeavingDisks(facts) {
+		b.closed[uint64(d)], b.absent[uint64(d)] = true, why == clusterfacts.Absent
 	}
 	for _, d := range facts.GetDisks() {
 		if d.NoWrite {
-			b.closed[d.Id] = true
+			b.closed[d.Id], b.absent[d.Id] = true, false
 		}
 	}
 	b.defaults.SetDefaultsFrom(facts)
@@ -125,6 +127,9 @@ func (b *routeBuilder) buildDisks(view *gossip.View, newFacts bool) {
 	writable := func(d gossip.DiskInfo) bool {
 		return (d.Writable || d.Hung && awaited[d.Class]) && !b.closed[uint64(d.ID)]
 	}
+	paused := func(d gossip.DiskInfo) bool {
+		return !writable(d) && !d.ReadOnly && (!b.closed[uint64(d.ID)] || b.absent[uint64(d.ID)])
+	}
 	hung := func(d gossip.DiskInfo) bool { return d.Hung }
 	for i := range view.Nodes {
 		nv := &view.Nodes[i]
@@ -135,7 +140,7 @@ func (b *routeBuilder) buildDisks(view *gossip.View, newFacts bool) {
 		same := x.domain == domain && slices.Equal(x.infos, nv.Disks)
 		if same && (newFacts || slices.ContainsFunc(x.infos, hung)) {
 			same = slices.EqualFunc(x.infos, x.entries, func(d gossip.DiskInfo, e *wire.RouteDisk) bool {
-				return e.Writable == writable(d)
+				return e.Writable == writable(d) && e.Paused == paused(d)
 			})
 		}
 		if !same {
@@ -143,7 +148,7 @@ func (b *routeBuilder) buildDisks(view *gossip.View, newFacts bool) {
 			for _, d := range nv.Disks {
 				x.entries = append(x.entries, &wire.RouteDisk{
 					Id: uint64(d.ID), Node: uint64(nv.ID), Class: uint32(d.Class), Capacity: d.Capacity, Free: d.Free,
-					Writable: writable(d), Domain: domain, Seeks: d.Seeks, Headroom: d.Headroom,
+					Writable: writable(d), Paused: paused(d), Domain: domain, Seeks: d.Seeks, Headroom: d.Headroom,
 				})
 			}
 		}

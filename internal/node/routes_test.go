@@ -253,3 +253,26 @@ func TestRoutesDuringReplay(t *testing.T) {
 		t.Errorf("the routes have the protocol %d, want %d", got, wire.MaxVersion)
 	}
 }
+
+// TestPausedDisks: df counts the disks that are not writable only for now, or it would show no space during a restart.
+func TestPausedDisks(t *testing.T) {
+	for what, row := range map[string]struct {
+		change   func(*gossip.DiskInfo, *wire.DiskFact)
+		isPaused bool
+	}{
+		"open":      {func(*gossip.DiskInfo, *wire.DiskFact) {}, false},
+		"loading":   {func(d *gossip.DiskInfo, _ *wire.DiskFact) { d.Writable = false }, true},
+		"absent":    {func(_ *gossip.DiskInfo, f *wire.DiskFact) { f.Absent = true }, true},
+		"read-only": {func(d *gossip.DiskInfo, _ *wire.DiskFact) { d.Writable, d.ReadOnly = false, true }, false},
+		"draining":  {func(_ *gossip.DiskInfo, f *wire.DiskFact) { f.Draining = true }, false},
+		"closed":    {func(_ *gossip.DiskInfo, f *wire.DiskFact) { f.Absent, f.NoWrite = true, true }, false},
+	} {
+		in := madeUpCluster(seed.Rand(t, 0), 3)
+		d := &in.view.Nodes[0].Disks[0]
+		hasID := func(f *wire.DiskFact) bool { return f.Id == uint64(d.ID) }
+		row.change(d, in.facts.Disks[slices.IndexFunc(in.facts.Disks, hasID)])
+		if got := new(routeBuilder).build(in).Disks[0]; got.Id != uint64(d.ID) || got.Paused != row.isPaused {
+			t.Errorf("%s: %v", what, got)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"net"
 	"slices"
 
 	"github.com/dustin/go-humanize"
@@ -48,10 +49,10 @@ func (v *View) DrainRisk(disks []eggs.DiskID) string {
 // holds returns the most bytes that a disk has after a drain of others.
 func holds(d *wire.RouteDisk) uint64 {
 	used := d.Capacity - min(d.Free, d.Capacity)
-	if !d.Writable {
+	if !d.Writable && !d.Paused {
 		return used
 	}
-	return max(used, d.Capacity-min(d.Headroom, d.Capacity))
+	return max(used, d.Capacity-d.Capacity/safety.HeadroomShare) // d.Headroom grows to that as the disk fills
 }
 
 // needsSpace reports whether the drain of a disk takes space from the others. It does not if the disk is empty, or
@@ -63,10 +64,16 @@ func (v *View) needsSpace(d *wire.RouteDisk, leaving map[eggs.DiskID]clusterfact
 	}
 	for id, other := range v.served {
 		_, leaves := leaving[eggs.DiskID(id)]
-		if !leaves && other.Node != own.Node && other.Device == own.Device &&
-			v.Host(other.Node) == v.Host(own.Node) {
+		if !leaves && other.Node != own.Node && other.Device == own.Device && v.isSameMachine(other.Node, own.Node) {
 			return false
 		}
 	}
 	return own.Blocks > 0
+}
+
+// isSameMachine compares the addresses of two nodes that respond. Host names need not be unique.
+func (v *View) isSameMachine(a, b uint64) bool {
+	hostA, _, _ := net.SplitHostPort(v.responding[a].GetAddress())
+	hostB, _, _ := net.SplitHostPort(v.responding[b].GetAddress())
+	return hostA == hostB || net.ParseIP(hostA).IsLoopback()
 }

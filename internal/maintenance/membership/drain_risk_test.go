@@ -17,7 +17,7 @@ func viewOf(nodes ...[2]uint64) *View {
 	}
 	facts := &wire.Facts{Version: 1}
 	for i, x := range nodes {
-		n := &wire.NodeStatus{Id: uint64(i+1) << 32, Address: fmt.Sprint("host", i+1), Host: "lab", Facts: facts}
+		n := &wire.NodeStatus{Id: uint64(i+1) << 32, Address: fmt.Sprint("host:", i+1), Facts: facts}
 		facts.Nodes = append(facts.Nodes, &wire.NodeFact{Id: n.Id})
 		st.Routes.Nodes = append(st.Routes.Nodes, &wire.RouteNode{Id: n.Id, Address: n.Address, Alive: true})
 		for id := n.Id; id < n.Id+4; id++ {
@@ -25,7 +25,7 @@ func viewOf(nodes ...[2]uint64) *View {
 			n.Disks = append(n.Disks, &wire.DiskStatus{Id: id, Node: n.Id, Blocks: x[1], Device: fmt.Sprint(id)})
 			st.Routes.Disks = append(st.Routes.Disks, &wire.RouteDisk{
 				Id: id, Node: n.Id, Domain: n.Address, Writable: true,
-				Capacity: x[0] << 30, Free: (x[0] - x[1]) << 30, Headroom: x[0] << 30 / 10,
+				Capacity: x[0] << 30, Free: (x[0] - x[1]) << 30,
 			})
 		}
 		st.Nodes = append(st.Nodes, n)
@@ -37,7 +37,7 @@ func viewOf(nodes ...[2]uint64) *View {
 func TestDrainRisk(t *testing.T) {
 	type node = [2]uint64
 	grown := []node{{100, 70}, {100, 70}, {100, 70}, {300, 100}}
-	const addToOld = "add disks to node 00000002 at host2 and node 00000003 at host3,"
+	const addToOld = "add disks to node 00000002 at host:2 and node 00000003 at host:3,"
 	for _, row := range []struct {
 		what   string
 		nodes  []node
@@ -55,8 +55,13 @@ func TestDrainRisk(t *testing.T) {
 		}, "to each node"},
 		{"a disk is closed", []node{{100, 60}, {100, 60}, {100, 60}, {300, 80}}, func(v *View) {
 			v.status.Routes.Disks[4].Writable = false
-		}, "at host2"},
+		}, "at host:2"},
 		{"the policy is never safe", grown, func(v *View) { v.status.Spans[0].Parity = eggs.Parity{D: 6, P: 1} }, ""},
+		{"machines have devices of one name", grown, func(v *View) {
+			for _, d := range v.served {
+				d.Device, v.responding[d.Node].Address = "sda", fmt.Sprint(d.Node, ":1")
+			}
+		}, addToOld},
 		{"all share a device", grown, func(v *View) {
 			for _, d := range v.served {
 				d.Device = "sda"

@@ -15,8 +15,8 @@ import (
 // Outlook is the space that a cluster has left for one class of spans.
 type Outlook struct {
 	Space
-	// IsSafe means that Space is the safe space, in which a node that is down counts as it last reported. Otherwise
-	// no amount of free space would make the spans safe, or that is unknown, and Space is what fits on live nodes.
+	// IsSafe means that Space is the safe space, in which a node that is down or starting counts as it last
+	// reported. Otherwise no free space would make the spans safe, or that is unknown: Space is what fits on live nodes.
 	IsSafe     bool
 	Fits       uint64 // bytes of files, safe or not
 	Used, Free uint64 // of the disks that the class allows, writable or not
@@ -29,7 +29,7 @@ func OutlookOf(routes *wire.Routes, k eggs.SpanClass) (o Outlook) {
 	for d, isUp := range DisksFor(routes, k) {
 		if isUp || o.IsSafe {
 			o.Used, o.Free = o.Used+d.Capacity-min(d.Free, d.Capacity), o.Free+d.Free
-			if d.Writable {
+			if d.Writable || d.Paused && o.IsSafe {
 				rooms = append(rooms, Room{d.Domain, d.Free})
 			}
 		}

@@ -87,6 +87,11 @@ func TestOutlook(t *testing.T) {
 	}{
 		{"all are up", 3, fourPlusTwo, func(*wire.Routes) {}, true, 8, 13},
 		{"a node is down", 3, fourPlusTwo, down, true, 8, 13},
+		{"its disks are absent, or loading", 3, fourPlusTwo, func(r *wire.Routes) {
+			for _, d := range r.Disks[8:] {
+				d.Writable, d.Paused = false, true
+			}
+		}, true, 8, 13},
 		{"its disks are unknown", 4, fourPlusTwo, func(r *wire.Routes) {
 			down(r)
 			r.Disks = slices.Delete(r.Disks, 8, 12)

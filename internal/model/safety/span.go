@@ -10,6 +10,10 @@ const FullParity = 2
 // smaller cluster, files at risk are not a problem that can be solved.
 const SurvivingDomains = 3
 
+// HeadroomShare is the part of a disk that repair leaves to writers: one in so many. The status warns of low space
+// before a disk is that full.
+const HeadroomShare = 10
+
 // State says whether a block can be read.
 type State uint8
 
