@@ -83,9 +83,14 @@ func (r *wholeRun) isBeingCreated(name string) bool {
 	return r.anyOpen(func(d *wholeFD) bool { return d.creates && d.name == name })
 }
 
+// isCreatedOn reports whether a mount is still creating the file of a name, which another may have published and moved.
+func (r *wholeRun) isCreatedOn(m int, name string) bool {
+	return r.anyOpen(func(d *wholeFD) bool { return d.creates && d.mount == m && d.file == r.file(name) })
+}
+
 func (r *wholeRun) step() {
 	slot, m, name, to, op := r.IntN(sharedSlots), r.IntN(sharedMounts), r.name(), r.name(), r.IntN(30)
-	if d := r.slots[slot]; d != nil && !r.changeable && !r.isBeingCreated(d.name) {
+	if d := r.slots[slot]; d != nil && !r.changeable && !r.isBeingCreated(d.name) && !r.isCreatedOn(d.mount, d.name) {
 		r.compareAsStranger(d.mount, d.name)
 	}
 	switch isOpen := r.slots[slot] != nil; {
