@@ -284,7 +284,8 @@ func checkpointsFillHome(l login) {
 	full.ok(owner, "mkdir d; for i in 1 2; do head -c 4M /dev/urandom >d/f$i; done; echo >d/small; sleep 1; rm -r d")
 	run(l.t, l.c, "policy", "set", full.path, "quota=1MiB")
 	full.await("! head -c 2M /dev/zero >probe")
-	full.ok(owner, "rm -f probe; ! eggs undelete -r d; test -s d/small", `d/f1: .*quota`, `d/f2: .*quota`)
+	full.ok(owner, "rm -f probe; if eggs undelete -r d; then exit 1; fi; test -s d/small",
+		`d/f1: .*quota`, `d/f2: .*quota`)
 
 	for _, files := range []string{"write-once", "changeable"} { // a restored file takes no further space
 		l := l.home(l.t, "/restored-"+files, "stored=30MiB", "files="+files)
