@@ -84,7 +84,8 @@ func verdictAlerts() []Alert {
 
 // All returns the alerts, the worst first. What follows from a cause that has an alert of its own raises no other.
 func All() []Alert {
-	return slices.Concat(causeAlerts(), redundancyAlerts(), mirrorAlerts(), []Alert{snapshotAlert(), volumeAlert()},
+	return slices.Concat(causeAlerts(), spaceAlerts(), redundancyAlerts(), mirrorAlerts(),
+		[]Alert{snapshotAlert(), volumeAlert()},
 		verdictAlerts())
 }
 
@@ -186,6 +187,30 @@ func redundancyAlerts() []Alert {
 	}
 }
 
+// spaceAlerts are about the free space of the disks.
+func spaceAlerts() []Alert {
+	return []Alert{
+		{
+			"EggsDisksFull", "critical", "10m",
+			disksFull(),
+			"The disks are full, or too few of them have free space.", "disk-full",
+		},
+		{
+			"EggsDisksFillUp", "warning", "1h",
+			fmt.Sprintf("((max by (job) (%s) or %s(%s))\n/ %s(-deriv(%s[6h])) > 0) < %d * 86400",
+				metrics.SafeFree, sum, metrics.DiskFree, sum, metrics.DiskFree, metrics.FullInDays),
+			"The safe space will be used up in {{ $value | humanizeDuration }}.", "disk-full",
+		},
+		{
+			"EggsSafeSpaceLow", "warning", "1h",
+			fmt.Sprintf("max by (job) (%s / %s) <= %v", metrics.SafeFree, metrics.SafeCapacity,
+				(100-metrics.LowSpacePercent)/100.0) + unlessFiring(`alertname="EggsDisksFull"`),
+			"Little space is left for files that survive the loss of a node: 'eggs status' says where to add disks.",
+			"disk-full",
+		},
+	}
+}
+
 // causeAlerts are about nodes, disks and requests that fail.
 func causeAlerts() []Alert {
 	noMajority := fmt.Sprintf("(%s(%s) < %d and max by (job) (%s) > 0)", sum, metrics.GroupsLed, eggs.Groups,
@@ -205,24 +230,6 @@ func causeAlerts() []Alert {
 			"EggsSpansLost", "critical", "10m",
 			fmt.Sprintf("%s(increase(%s[15m])) > 0", sum, metrics.LostSpans),
 			"Files can't be read: a span has more unreachable blocks than parity blocks.", "disk-dead",
-		},
-		{
-			"EggsDisksFull", "critical", "10m",
-			disksFull(),
-			"The disks are full, or too few of them have free space.", "disk-full",
-		},
-		{
-			"EggsDisksFillUp", "warning", "1h",
-			fmt.Sprintf("((max by (job) (%s) or %s(%s))\n/ %s(-deriv(%s[6h])) > 0) < %d * 86400",
-				metrics.SafeFree, sum, metrics.DiskFree, sum, metrics.DiskFree, metrics.FullInDays),
-			"The safe space will be used up in {{ $value | humanizeDuration }}.", "disk-full",
-		},
-		{
-			"EggsSafeSpaceLow", "warning", "1h",
-			fmt.Sprintf("max by (job) (%s / %s) <= %v", metrics.SafeFree, metrics.SafeCapacity,
-				(100-metrics.LowSpacePercent)/100.0) + unlessFiring(`alertname="EggsDisksFull"`),
-			"Little space is left for files that survive the loss of a node: 'eggs status' says where to add disks.",
-			"disk-full",
 		},
 		{
 			"EggsNodeDown", "warning", "5m",

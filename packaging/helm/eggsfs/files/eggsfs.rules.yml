@@ -39,37 +39,6 @@ groups:
         annotations:
           summary: "Files can't be read: a span has more unreachable blocks than parity blocks."
           runbook_url: docs/runbook/disk-dead.md
-      - alert: EggsDisksFull
-        expr: |-
-          sum by (job) (eggsfs_disk_free_bytes) / sum by (job) (eggsfs_disk_capacity_bytes) < 0.05
-          or avg by (job) (eggsfs_disk_free_bytes / (eggsfs_disk_capacity_bytes > 0) < bool 0.05) > 0.5
-          and sum by (job) (eggsfs_disk_free_bytes / (eggsfs_disk_capacity_bytes > 0) >= bool 0.05) < 6
-        for: 10m
-        labels:
-          severity: critical
-        annotations:
-          summary: "The disks are full, or too few of them have free space."
-          runbook_url: docs/runbook/disk-full.md
-      - alert: EggsDisksFillUp
-        expr: |-
-          ((max by (job) (eggsfs_cluster_safe_free_bytes) or sum by (job) (eggsfs_disk_free_bytes))
-          / sum by (job) (-deriv(eggsfs_disk_free_bytes[6h])) > 0) < 3 * 86400
-        for: 1h
-        labels:
-          severity: warning
-        annotations:
-          summary: "The safe space will be used up in {{ $value | humanizeDuration }}."
-          runbook_url: docs/runbook/disk-full.md
-      - alert: EggsSafeSpaceLow
-        expr: |-
-          max by (job) (eggsfs_cluster_safe_free_bytes / eggsfs_cluster_safe_capacity_bytes) <= 0.15
-          unless on (job) ALERTS{alertstate="firing", alertname="EggsDisksFull"}
-        for: 1h
-        labels:
-          severity: warning
-        annotations:
-          summary: "Little space is left for files that survive the loss of a node: 'eggs status' says where to add disks."
-          runbook_url: docs/runbook/disk-full.md
       - alert: EggsNodeDown
         expr: |-
           min by (job) (eggsfs_nodes_down) > 0
@@ -157,6 +126,37 @@ groups:
         annotations:
           summary: "Lost blocks are not being rebuilt: every attempt in the last hour has failed."
           runbook_url: docs/runbook/repair-stuck.md
+      - alert: EggsDisksFull
+        expr: |-
+          sum by (job) (eggsfs_disk_free_bytes) / sum by (job) (eggsfs_disk_capacity_bytes) < 0.05
+          or avg by (job) (eggsfs_disk_free_bytes / (eggsfs_disk_capacity_bytes > 0) < bool 0.05) > 0.5
+          and sum by (job) (eggsfs_disk_free_bytes / (eggsfs_disk_capacity_bytes > 0) >= bool 0.05) < 6
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The disks are full, or too few of them have free space."
+          runbook_url: docs/runbook/disk-full.md
+      - alert: EggsDisksFillUp
+        expr: |-
+          ((max by (job) (eggsfs_cluster_safe_free_bytes) or sum by (job) (eggsfs_disk_free_bytes))
+          / sum by (job) (-deriv(eggsfs_disk_free_bytes[6h])) > 0) < 3 * 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The safe space will be used up in {{ $value | humanizeDuration }}."
+          runbook_url: docs/runbook/disk-full.md
+      - alert: EggsSafeSpaceLow
+        expr: |-
+          max by (job) (eggsfs_cluster_safe_free_bytes / eggsfs_cluster_safe_capacity_bytes) <= 0.15
+          unless on (job) ALERTS{alertstate="firing", alertname="EggsDisksFull"}
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Little space is left for files that survive the loss of a node: 'eggs status' says where to add disks."
+          runbook_url: docs/runbook/disk-full.md
       - alert: EggsNodeLost
         expr: |-
           max by (job) (eggsfs_nodes_lost) > 0
