@@ -168,7 +168,7 @@ when no file needs them. Ctrl-C stops waiting, but the drain continues. --undo c
 			}
 			id := eggs.DiskID(f.Id)
 			if !undo {
-				o.warnOfRisk(m, "disk "+id.String(), id)
+				o.warnOfRisk(ctx, m, "disk "+id.String(), id)
 			}
 			if undo || noWait {
 				o.sayDraining(ctx, m, "disk "+id.String(), !undo, id)

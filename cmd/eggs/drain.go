@@ -29,8 +29,8 @@ func (o *options) sayDraining(ctx context.Context, m *membership.View, name stri
 }
 
 // warnOfRisk warns if the drain of disks puts files at risk.
-func (o *options) warnOfRisk(m *membership.View, name string, disks ...eggs.DiskID) {
-	if risk := m.DrainRisk(disks); risk != "" {
+func (o *options) warnOfRisk(ctx context.Context, m *membership.View, name string, disks ...eggs.DiskID) {
+	if risk := m.DrainRisk(ctx, disks); risk != "" {
 		o.warn("%s: %s", name, risk)
 	}
 }

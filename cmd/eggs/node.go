@@ -110,8 +110,8 @@ Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 			name := "node " + eggs.NodeID(f.Id).String()
 			if undo {
 				err = m.UndrainNode(ctx, f)
-			} else if err = m.DrainNode(ctx, f, acceptRisk); err == nil {
-				o.warnOfRisk(m, name, m.DisksOf(f.Id)...)
+			} else if err = m.DrainNode(ctx, f, acceptRisk); err == nil && (acceptRisk || f.Draining) {
+				o.warnOfRisk(ctx, m, name, m.DisksOf(f.Id)...)
 			}
 			if err != nil {
 				return explainRefusal("eggs node drain", a[0], err)

@@ -36,8 +36,10 @@ func (v *View) DrainNode(ctx context.Context, f *wire.NodeFact, acceptRisk bool)
 	if err := v.checkVotersFit(f); err != nil {
 		return err
 	}
-	if risk := v.DrainRisk(v.DisksOf(f.Id)); risk != "" && !acceptRisk && !f.Draining {
-		return refuse(PutsFilesAtRisk, eggs.NodeID(f.Id), "%s", risk)
+	if !acceptRisk && !f.Draining {
+		if risk := v.DrainRisk(ctx, v.DisksOf(f.Id)); risk != "" {
+			return refuse(PutsFilesAtRisk, eggs.NodeID(f.Id), "%s", risk)
+		}
 	}
 	return v.putNode(ctx, &wire.NodeFact{Id: f.Id, Draining: true}, MaskDraining)
 }

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/placement"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
@@ -17,7 +19,17 @@ import (
 
 // DrainRisk says why the stored files would not survive the loss of a failure domain without some disks, and what to
 // add. It returns "" if the other disks can hold them safely, or are in too few domains for that to be possible.
-func (v *View) DrainRisk(disks []eggs.DiskID) string {
+func (v *View) DrainRisk(ctx context.Context, disks []eggs.DiskID) string {
+	var stored []eggs.Parity
+	if v.client != nil {
+		// A shard that does not answer only makes the sample smaller.
+		stored, _ = repair.LayoutsOn(ctx, v.client, disks)
+	}
+	return v.drainRisk(disks, stored)
+}
+
+// drainRisk checks the space for the layout of the root, and the number of domains for the stored layouts too.
+func (v *View) drainRisk(disks []eggs.DiskID, stored []eggs.Parity) string {
 	routes, leaving := v.status.Routes, clusterfacts.LeavingDisks(v.Facts)
 	for _, d := range disks {
 		leaving[d] = clusterfacts.Draining
@@ -34,12 +46,20 @@ func (v *View) DrainRisk(disks []eggs.DiskID) string {
 				rooms, domains[d.Domain] = append(rooms, placement.Room{Domain: d.Domain, Bytes: holds(d)}), true
 			}
 		}
-		if !moves || len(domains) < safety.SurvivingDomains || !placement.CanBeSafe(routes, o.Spans) {
+		if !moves || len(domains) < safety.SurvivingDomains {
 			continue
 		}
-		if s := placement.SafeSpace(rooms, o.Spans.Parity); s.Wide < o.Used {
-			return fmt.Sprintf("files would be at risk: the disks hold %s, and those that stay can hold only %s of that "+
-				"safely; add disks to %s, or delete files", humanize.IBytes(o.Used), humanize.IBytes(s.Wide),
+		s := placement.SafeSpace(rooms, o.Spans.Parity)
+		for _, k := range append([]eggs.Parity{s.Layout}, stored...) {
+			isSafe := placement.CanBeSafe(routes, eggs.SpanClass{Class: o.Spans.Class, Parity: k})
+			if isSafe && len(domains)*int(k.P) < k.Blocks() {
+				return fmt.Sprintf("files would be at risk: %d failure domains stay, which are too few for files of "+
+					"%s; add a node, or give them another span policy and rewrite them", len(domains), k)
+			}
+		}
+		if s.Wide < o.Used && placement.CanBeSafe(routes, o.Spans) {
+			return fmt.Sprintf("files would be at risk: the disks hold %s, and those that stay can hold only %s of "+
+				"that safely; add disks to %s, or delete files", humanize.IBytes(o.Used), humanize.IBytes(s.Wide),
 				health.WhereToAdd(routes, s, o.Used))
 		}
 	}

@@ -57,6 +57,9 @@ func TestDrainRisk(t *testing.T) {
 			v.status.Routes.Disks[4].Writable = false
 		}, "at host:2"},
 		{"the policy is never safe", grown, func(v *View) { v.status.Spans[0].Parity = eggs.Parity{D: 6, P: 1} }, ""},
+		{"the policy needs four nodes", grown, func(v *View) {
+			v.status.Spans[0].Parity = eggs.Parity{D: 6, P: 2}
+		}, "too few for files of 6+2; add a node"},
 		{"machines have devices of one name", grown, func(v *View) {
 			for _, d := range v.served {
 				d.Device, v.responding[d.Node].Address = "sda", fmt.Sprint(d.Node, ":1")
@@ -72,8 +75,19 @@ func TestDrainRisk(t *testing.T) {
 		if row.change != nil {
 			row.change(v)
 		}
-		if got := v.DrainRisk(v.DisksOf(1 << 32)); (got == "") != (row.want == "") || !strings.Contains(got, row.want) {
+		if got := v.drainRisk(v.DisksOf(1<<32), nil); (got == "") != (row.want == "") || !strings.Contains(got, row.want) {
 			t.Errorf("%s: %q, want %q", row.what, got, row.want)
+		}
+	}
+}
+
+// TestDrainRiskOfStoredLayouts: a directory with a wider policy than the root's was put at risk without a word.
+func TestDrainRiskOfStoredLayouts(t *testing.T) {
+	node := [2]uint64{100, 10}
+	v := viewOf(node, node, node, node)
+	for k, isRefused := range map[eggs.Parity]bool{{D: 6, P: 2}: true, {D: 1, P: 2}: false, {D: 10, P: 2}: false} {
+		if got := v.drainRisk(v.DisksOf(1<<32), []eggs.Parity{k}); strings.Contains(got, k.String()) != isRefused {
+			t.Errorf("files of %s: %q", k, got)
 		}
 	}
 }

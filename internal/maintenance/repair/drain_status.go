@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -48,6 +50,36 @@ func NoPlace(ctx context.Context, c client.Operator, disks []eggs.DiskID) (why s
 	return fmt.Sprintf("no other disk can take their blocks: a span of %s needs %d disks with %d bytes free each, "+
 		"and only %d such disks remain; %s", worst.Parity, worst.Parity.Blocks(), worst.BlockSize(),
 		worst.Parity.Blocks()-missing, add), nil
+}
+
+// LayoutsOn returns the layouts of a sample of the spans on disks: one span of each shard, and so of most directories
+// that have a policy of their own.
+func LayoutsOn(ctx context.Context, c client.Operator, disks []eggs.DiskID) ([]eggs.Parity, error) {
+	const concurrent = 16 // shards
+	layouts := make([]eggs.Parity, eggs.Shards)
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(concurrent)
+	for i := range layouts {
+		g.Go(func() error {
+			for _, d := range disks {
+				if s, err := spanOn(ctx, c, onDisk{eggs.ShardID(i), d}); err != nil {
+					return err
+				} else if s != nil {
+					layouts[i] = s.Parity
+					break
+				}
+			}
+			return nil
+		})
+	}
+	err := g.Wait()
+	var distinct []eggs.Parity
+	for _, k := range layouts {
+		if !k.Inline() && !slices.Contains(distinct, k) {
+			distinct = append(distinct, k)
+		}
+	}
+	return distinct, err
 }
 
 // missing returns how many blocks of a span on leaving disks have no other disk to go to.

@@ -1,6 +1,7 @@
 package repair_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,6 +18,12 @@ func TestNoPlace(t *testing.T) {
 	disks := w.Disks()
 	w.SetDisk(bg, c, disks[6].ID, "draining") // not there yet
 	putBytes(t, c, "f", 60_000)
+	for i, want := range map[int][]eggs.Parity{0: {{D: 4, P: 2}}, 6: nil} {
+		got, err := repair.LayoutsOn(bg, c, []eggs.DiskID{disks[i].ID})
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("the layouts on disk %d are %v, %v; want %v", i, got, err, want)
+		}
+	}
 	for n, want := range []string{"", "only 5 such disks remain; add a disk", "only 4 such disks remain; add 2 disks"} {
 		var leaving []eggs.DiskID
 		for _, d := range disks[:n] {

@@ -16,7 +16,8 @@ import (
 type Outlook struct {
 	Space
 	// IsSafe means that Space is the safe space, in which a node that is down or starting counts as it last
-	// reported. Otherwise no free space would make the spans safe, or that is unknown: Space is what fits on live nodes.
+	// reported. Otherwise no free space would make the spans safe, or that is unknown: Space is what fits on the
+	// nodes that are up.
 	IsSafe     bool
 	Fits       uint64 // bytes of files, safe or not
 	Used, Free uint64 // of the disks that the class allows, writable or not
