@@ -13,18 +13,20 @@ import (
 )
 
 const (
-	// signedTrailer is the x-amz-content-sha256 of a body in signed chunks that ends with a checksum.
-	signedTrailer = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"
+	// signedPayload is the x-amz-content-sha256 of a body in signed chunks.
+	signedPayload = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
+	// signedTrailer replaces signedPayload if the body ends with a checksum.
+	signedTrailer = signedPayload + "-TRAILER"
 	// afterChecksum follows the value of that checksum.
 	afterChecksum = "\r\nx-amz-trailer-signature:"
 	// maxTrailer is how many bytes are read after the last chunk. A trailer with a SHA-512 has about 200.
 	maxTrailer = 1024
 )
 
-// normalizeTrailer is a middleware that puts a signedChunks between such a body and versitygw.
+// normalizeTrailer is a middleware that puts a signedChunks between a body in signed chunks and versitygw.
 func normalizeTrailer(ctx fiber.Ctx) error {
 	body, ok := utils.ContextKeyBodyReader.Get(ctx).(io.Reader)
-	if ok && ctx.Get("X-Amz-Content-Sha256") == signedTrailer {
+	if kind := ctx.Get("X-Amz-Content-Sha256"); ok && (kind == signedPayload || kind == signedTrailer) {
 		utils.ContextKeyBodyReader.Set(ctx, &signedChunks{from: bufio.NewReader(body)})
 	}
 	return ctx.Next()
@@ -33,8 +35,8 @@ func normalizeTrailer(ctx fiber.Ctx) error {
 // signedChunks passes on a body in signed chunks, without the newline that S3 allows after the checksum: versitygw
 // would take it for a part of the value. It verifies neither signatures nor the checksum.
 //
-// It returns io.EOF only together with the last bytes of the trailer. If the end arrives alone, or directly after the
-// data, versitygw accepts the body although it has not seen a checksum.
+// It returns io.EOF only together with the last bytes of the final, empty chunk and its trailer. If the end arrives
+// alone, or directly after the data, versitygw accepts the body without the last signatures and the checksum.
 type signedChunks struct {
 	from    *bufio.Reader
 	framing []byte // the rest of a chunk's header, and of the trailer if it is the last chunk
@@ -77,11 +79,12 @@ func (c *signedChunks) nextChunk() error {
 		c.framing, c.data = header, int64(size)+int64(len("\r\n"))
 		return nil
 	}
-	end, err := io.ReadAll(io.MultiReader(bytes.NewReader(header), io.LimitReader(c.from, maxTrailer)))
+	header = bytes.Clone(header) // the next read overwrites it
+	trailer, err := io.ReadAll(io.LimitReader(c.from, maxTrailer))
 	if err != nil {
 		return err
 	}
-	c.framing = bytes.Replace(end, []byte("\n"+afterChecksum), []byte(afterChecksum), 1)
+	c.framing = append(header, bytes.Replace(trailer, []byte("\n"+afterChecksum), []byte(afterChecksum), 1)...)
 	c.last = true
 	return nil
 }

@@ -25,7 +25,7 @@ import (
 // chunkSize is the size of the smallest chunk that may precede another one.
 const chunkSize = 8192
 
-// trailed is a body in the aws-chunked encoding that ends with a checksum.
+// trailed is a body in the aws-chunked encoding that ends with a checksum, unless algorithm is empty.
 type trailed struct {
 	data, algorithm, sum string
 	signed               bool
@@ -79,6 +79,9 @@ func (b trailed) encode(now time.Time, signature string) string {
 		if chunk != nil {
 			wire.WriteString(string(chunk) + "\r\n")
 		}
+	}
+	if b.algorithm == "" {
+		return wire.String() + "\r\n"
 	}
 	line := "x-amz-checksum-" + b.algorithm + ":" + b.sum
 	wire.WriteString(line + b.newline + "\r\n")
@@ -136,9 +139,13 @@ func (s *server) putTrailed(t *testing.T, request string, b trailed, edit func(w
 	if b.signed {
 		payload = signedTrailer
 	}
+	if b.algorithm == "" {
+		payload = strings.TrimSuffix(payload, "-TRAILER")
+	} else {
+		request += "\nX-Amz-Trailer: x-amz-checksum-" + b.algorithm
+	}
 	r := s.newRequest(t, fmt.Sprintf("PUT %s\nContent-Encoding: aws-chunked\nX-Amz-Content-Sha256: %s\n"+
-		"X-Amz-Trailer: x-amz-checksum-%s\nX-Amz-Decoded-Content-Length: %d",
-		request, payload, b.algorithm, len(b.data)), "")
+		"X-Amz-Decoded-Content-Length: %d", request, payload, len(b.data)), "")
 	key := aws.Credentials{AccessKeyID: s.access, SecretAccessKey: testSecret}
 	require.NoError(t, v4.NewSigner().SignHTTP(t.Context(), key, r, payload, "s3", "us-east-1", now))
 	_, signature, _ := strings.Cut(r.Header.Get("Authorization"), "Signature=")
@@ -207,4 +214,37 @@ func (s *server) testTrailer(t *testing.T, b trailed) {
 	if got := s.expect(t, 200, "GET "+object, "").body; got != b.data {
 		t.Errorf("%s has %d of %d bytes", object, len(got), len(b.data))
 	}
+}
+
+// testLastChunk: signed chunks without a trailer were stored if the body ended after the data, even if the last chunk
+// was damaged.
+func (s *server) testLastChunk(t *testing.T) {
+	upload := "/bkt/cut?uploadId=" + s.expect(t, 200, "POST /bkt/cut?uploads", "").element("UploadId")
+	for _, size := range []int{0, 10, 2*chunkSize + 10} {
+		b := trailed{data: strings.Repeat("x", size), signed: true}
+		const finalChunk = len("0;chunk-signature=") + 64 + len("\r\n\r\n")
+		for _, path := range []string{"/bkt/cut", upload + "&partNumber=1"} {
+			for _, missing := range []int{1, 2, 4, finalChunk - 1, finalChunk, finalChunk + 1, finalChunk + 2} {
+				cut := func(wire string) string { return wire[:max(len(wire)-missing, 0)] }
+				if r := s.putTrailed(t, path, b, cut); r.status != http.StatusBadRequest {
+					t.Errorf("%s, %d bytes, without the last %d of the body: status %d", path, size, missing, r.status)
+				}
+			}
+			if size > 0 {
+				damage := func(wire string) string { return strings.Replace(wire, "x\r\n0;", "y\r\n0;", 1) }
+				s.putTrailed(t, path, b, damage).has(t, "SignatureDoesNotMatch")
+			}
+		}
+		s.expect(t, 404, "HEAD /bkt/cut", "")
+		if parts := s.expect(t, 200, "GET "+upload, "").body; strings.Contains(parts, "<Part>") {
+			t.Errorf("%d bytes: a refused part is stored: %s", size, parts)
+		}
+		if r := s.putTrailed(t, "/bkt/whole", b, strings.Clone); r.status != http.StatusOK {
+			t.Errorf("%d bytes: status %d: %s", size, r.status, r.body)
+		}
+		if got := s.expect(t, 200, "GET /bkt/whole", "").body; got != b.data {
+			t.Errorf("the object has %d of %d bytes", len(got), size)
+		}
+	}
+	s.expect(t, 204, "DELETE "+upload, "")
 }
