@@ -52,17 +52,24 @@ type amendment func(body []byte) ([]byte, error)
 
 func amend(ctx context.Context, f amendment) { ctx.(*fasthttp.RequestCtx).SetUserValue(amendKey{}, f) }
 
-// applyAmendment is a middleware that applies what the backend has passed to amend.
+// applyAmendment is a middleware that applies what the backend has passed to amend, and then omitEmpty.
 func applyAmendment(ctx fiber.Ctx) error {
 	err := ctx.Next()
-	f, ok := ctx.Locals(amendKey{}).(amendment)
-	if !ok || err != nil || ctx.Response().StatusCode() != http.StatusOK {
+	o := operationOf(ctx)
+	isStored := o.name == "GetObject" || ctx.Response().IsBodyStream() || slices.Contains(storedDocuments, o.selector)
+	if err != nil || isStored || ctx.Response().StatusCode() != http.StatusOK {
 		return err
 	}
-	body, err := f(ctx.Response().Body())
-	if err != nil {
-		return fmt.Errorf("amend the response: %w", err)
+	body := ctx.Response().Body()
+	if f, ok := ctx.Locals(amendKey{}).(amendment); ok {
+		if body, err = f(body); err != nil {
+			return fmt.Errorf("amend the response: %w", err)
+		}
 	}
+	if len(body) == 0 { // the Content-Length of a HEAD is the object's
+		return nil
+	}
+	body = omitEmpty(body)
 	ctx.Response().Header.SetContentLength(len(body))
 	return ctx.Send(body)
 }
@@ -114,6 +121,33 @@ func sendVersion(ctx context.Context, id string, err error) error {
 		ctx.(*fasthttp.RequestCtx).Response.Header.Set("x-amz-version-id", id)
 	}
 	return err
+}
+
+// emptyElements are those that S3 sends even if they are empty.
+var emptyElements = []string{
+	"AccessControlList", "Buckets", "ContinuationToken", "ID", "Key", "KeyMarker", "Marker", "NextKeyMarker",
+	"NextUploadIdMarker", "Prefix", "TagSet", "UploadIdMarker", "Value", "VersionIdMarker",
+}
+
+// storedDocuments are the subresources that are returned as they were put.
+var storedDocuments = []string{"cors", "lifecycle", "policy", "website"}
+
+// omitEmpty removes the empty elements below the root, except emptyElements. encoding/xml writes one for each unset
+// enumeration of the SDK's types, and clients take it for a value.
+func omitEmpty(body []byte) []byte {
+	out, unread := make([]byte, 0, len(body)), len(body)
+	for piece := range bytes.SplitAfterSeq(body, []byte(">")) { // encoding/xml escapes > in text
+		unread -= len(piece)
+		name, isEnd := bytes.CutPrefix(piece, []byte("</"))
+		before, follows := bytes.CutSuffix(out, name)
+		isEmpty := isEnd && follows && bytes.HasSuffix(before, []byte("<"))
+		if isEmpty && unread > 0 && !slices.Contains(emptyElements, string(name[:len(name)-1])) {
+			out = before[:len(before)-1]
+		} else {
+			out = append(out, piece...)
+		}
+	}
+	return out
 }
 
 // singleRequestID is a middleware that removes repeated request ids. versitygw sets them again, in lower case, after

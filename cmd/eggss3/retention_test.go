@@ -33,9 +33,10 @@ func TestRetentionRequests(t *testing.T) {
 		s.expect(t, 403, "PUT /vault/strict?retention"+bypass, empty)
 		s.expect(t, 403, "PUT /vault/a%20b?retention", empty)
 		admin.addUser(t, "visitor").expect(t, 403, "PUT /vault/a%20b?retention"+bypass, empty)
-		for _, body := range []string{"", "<Other/>", "<Retention><Until>2101</Until></Retention>"} {
+		for _, body := range []string{"", "<Other/>", "<Retention><EventHold>OFF</EventHold></Retention>"} {
 			s.expect(t, 400, "PUT /vault/a%20b?retention"+bypass, body)
 		}
+		s.expect(t, 501, "PUT /vault/a%20b?retention"+bypass, "<Retention><Until>2101</Until></Retention>")
 		s.expect(t, 200, "PUT /vault/a%20b?retention"+bypass, empty)
 		s.expect(t, 400, "GET /vault/a%20b?retention", "").has(t, "NoSuchObjectLockConfiguration")
 		s.expect(t, 200, "GET /vault/a%20b?legal-hold", "").has(t, ">ON<")

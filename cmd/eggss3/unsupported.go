@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"cmp"
-	"encoding/xml"
 	"fmt"
 	"net/http"
 	"slices"
@@ -122,7 +121,7 @@ func refuseUnsupported(domain, region string) fiber.Handler {
 		if err := checkWriteHeaders(ctx, o); err != nil {
 			return err
 		}
-		return cmp.Or(checkBucketConfiguration(ctx, o), checkDeletes(ctx, o))
+		return cmp.Or(checkElements(ctx, o), checkDeletes(ctx, o))
 	}, nil, nil)
 }
 
@@ -221,25 +220,6 @@ func isValidHeader(name, value string) bool {
 // isOneStrongETag reports whether versitygw can compare a header. It takes the first value as a whole for the ETag.
 func isOneStrongETag(values [][]byte) bool {
 	return len(values) == 1 && !bytes.Contains(values[0], []byte(",")) && !bytes.HasPrefix(values[0], []byte("W/"))
-}
-
-// checkBucketConfiguration refuses the elements that versitygw drops from CreateBucket and PutBucketVersioning.
-func checkBucketConfiguration(ctx fiber.Ctx, o *operation) error {
-	if o.name != "CreateBucket" && o.selector != "versioning" {
-		return nil
-	}
-	var body struct {
-		MfaDelete        string
-		Bucket, Location *struct{}
-	}
-	switch err := xml.Unmarshal(ctx.BodyRaw(), &body); {
-	case err != nil: // there is no body, or versitygw refuses it
-	case body.MfaDelete != "" && body.MfaDelete != "Disabled":
-		return notImplemented("MFA delete")
-	case body.Bucket != nil || body.Location != nil:
-		return notImplemented("directory buckets")
-	}
-	return nil
 }
 
 // checkForm refuses the fields of a POST upload that versitygw would ignore. Their names are in lower case.
