@@ -54,7 +54,7 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 		options = append(options, s3api.WithMiddleware("/*", h))
 	}
 	utils.SetBucketNameValidationStrict(true)
-	server, err := s3api.New(b, a.root, s.region, accounts, nil, nil, nil, nil, options...)
+	server, err := s3api.New(emptyPrefixes{b}, a.root, s.region, accounts, nil, nil, nil, nil, options...)
 	if err != nil {
 		return nil, fmt.Errorf("set up the S3 API: %w", err)
 	}

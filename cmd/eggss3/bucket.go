@@ -38,7 +38,8 @@ func bucketListCommand(s *settings) *cobra.Command {
 		Long: `RETENTION is the snapshot policy of the bucket's directory: how long noncurrent versions stay.
 With until-deleted they stay until a client or a lifecycle rule deletes them.
 A budget for old versions (the policy history) can shorten any other retention. It is named on
-standard error, and in JSON as budget_bytes.
+standard error, and in JSON as budget_bytes. So is a bucket policy's variable or unsupported
+condition key, which an earlier release has accepted: in JSON as unsupported_in_policy.
 
 ` + exitCodes,
 		RunE: withClient(s, func(ctx context.Context, c *client.Client, _ []string) error {
@@ -60,6 +61,10 @@ standard error, and in JSON as budget_bytes.
 				if r.BudgetBytes != 0 {
 					fmt.Fprintf(display.Stderr, "%s: a budget of %s for old versions can shorten the retention\n",
 						r.Name, humanize.IBytes(uint64(r.BudgetBytes)))
+				}
+				if r.UnsupportedInPolicy != "" {
+					fmt.Fprintf(display.Stderr, "%s: the bucket policy may not apply as it is written: "+
+						"the gateway does not support %s\n", r.Name, r.UnsupportedInPolicy)
 				}
 			}
 			return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"regexp"
 
 	"github.com/gofiber/fiber/v3"
@@ -9,6 +10,8 @@ import (
 	"github.com/versity/versitygw/s3api/controllers"
 	"github.com/versity/versitygw/s3api/middlewares"
 	"github.com/versity/versitygw/s3api/utils"
+
+	"eggsfs/cmd/eggss3/gateway"
 )
 
 // anyAction matches the action "*" of a policy, which versitygw knows only as "s3:*".
@@ -35,4 +38,14 @@ func (a *api) putPolicy(r *routedRequest) error {
 			return checkPolicyElements(r.request.Body())
 		},
 	)(r)
+}
+
+// PutBucketPolicy refuses a policy that versitygw has found valid, but would not apply as it is written. A Deny with a
+// condition on aws:username would deny nothing.
+func (b backend) PutBucketPolicy(ctx context.Context, bucket string, policy []byte) error {
+	if what := gateway.UnsupportedInPolicy(policy); what != "" {
+		return malformedPolicy("This gateway does not support %s in the policy of bucket %s. "+
+			"Name accounts in Principal, with a statement for each.", what, bucket)
+	}
+	return b.Gateway.PutBucketPolicy(ctx, bucket, policy)
 }

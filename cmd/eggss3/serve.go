@@ -98,7 +98,7 @@ func (s *settings) serve(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	go gateway.WarnOfExpiringVersions(ctx, g)
+	go gateway.WarnOfBuckets(ctx, g)
 	go g.Clean(ctx)
 	s.ready()
 	err = server.Serve(ctx, listeners, cert)

@@ -87,6 +87,8 @@ func TestRequests(t *testing.T) {
 	t.Run("forms v2", s.testFormsV2)
 	t.Run("owner", s.testOwner)
 	t.Run("policy elements", s.testPolicyElements)
+	t.Run("policy variables", s.testPolicyVariables)
+	t.Run("empty prefix", s.testEmptyPrefix)
 	t.Run("elements", s.testElements)
 	t.Run("empty elements", s.testEmptyElements)
 	t.Run("last chunk", s.testLastChunk)

@@ -19,6 +19,8 @@ type BucketInfo struct {
 	Retention  string `json:"retention"`  // the snapshot policy of its directory, as `eggs policy set` takes it
 	// BudgetBytes is the smallest budget for old versions that can shorten Retention; 0: none.
 	BudgetBytes int64 `json:"budget_bytes,omitempty"`
+	// UnsupportedInPolicy names what an earlier release has accepted in the bucket policy, and is refused now.
+	UnsupportedInPolicy string `json:"unsupported_in_policy,omitempty"`
 }
 
 // DescribeBuckets lists all buckets by name.
@@ -41,7 +43,10 @@ func DescribeBuckets(ctx context.Context, g *Gateway) ([]BucketInfo, error) {
 		if err != nil {
 			return nil, g.fail(err)
 		}
-		all = append(all, BucketInfo{b.Name, b.owner, string(s.versioningNow()), retentionText(p.Snapshot), budget})
+		all = append(all, BucketInfo{
+			Name: b.Name, Owner: b.owner, Versioning: string(s.versioningNow()), Retention: retentionText(p.Snapshot),
+			BudgetBytes: budget, UnsupportedInPolicy: UnsupportedInPolicy([]byte(s.Policy)),
+		})
 	}
 	return all, nil
 }
@@ -76,14 +81,18 @@ func retentionText(p eggs.SnapshotPolicy) string {
 	return text
 }
 
-// WarnOfExpiringVersions logs each versioned bucket whose noncurrent versions expire without a lifecycle rule. S3
-// cannot tell its clients that.
-func WarnOfExpiringVersions(ctx context.Context, g *Gateway) {
+// WarnOfBuckets logs what S3 cannot tell its clients: that a bucket's noncurrent versions expire without a lifecycle
+// rule, or that its policy may not apply as it is written.
+func WarnOfBuckets(ctx context.Context, g *Gateway) {
 	all, err := DescribeBuckets(ctx, g)
 	if err != nil && ctx.Err() == nil {
-		g.log.Warn("the retention of versioned buckets could not be checked", "err", err)
+		g.log.Warn("the retention and the policies of buckets could not be checked", "err", err)
 	}
 	for _, b := range all {
+		if b.UnsupportedInPolicy != "" {
+			g.log.Warn("the bucket policy may not apply as it is written", "bucket", b.Name,
+				"unsupported", b.UnsupportedInPolicy)
+		}
 		if b.Versioning != "" && b.Retention != retention.UntilDeletedName {
 			g.log.Warn("noncurrent versions expire with the directory's snapshot policy", "bucket", b.Name,
 				"retention", b.Retention, "to_keep_them", "eggs policy set DIR snapshot="+retention.UntilDeletedName)

@@ -126,12 +126,12 @@ func TestRetentionOfBuckets(t *testing.T) {
 		prepare(s)
 		s.enableVersioning()
 		all, err := DescribeBuckets(bg, s.Gateway)
-		if err != nil || !slices.Equal(all, []BucketInfo{{"bkt", "", "Enabled", want, 0}}) {
+		if err != nil || !slices.Equal(all, []BucketInfo{{Name: "bkt", Versioning: "Enabled", Retention: want}}) {
 			t.Errorf("%v, %v; want the retention %s", all, err, want)
 		}
 		var log strings.Builder
 		s.log = slog.New(slog.NewTextHandler(&log, nil))
-		WarnOfExpiringVersions(bg, s.Gateway)
+		WarnOfBuckets(bg, s.Gateway)
 		if strings.Contains(log.String(), "bucket=bkt retention="+want) == (want == "until-deleted") {
 			t.Errorf("%s: the log has %q", want, log.String())
 		}
