@@ -74,7 +74,7 @@ func (a *api) authorizePrivate(ctx context.Context, bucket, key, writer string) 
 		return err
 	}
 	acl, err := a.backend.bucketACL(ctx, bucket)
-	if err == nil && acl.Owner != account.Access {
+	if needsNoGrant := acl.Owner == "" && hasPerson(ctx); err == nil && !needsNoGrant && acl.Owner != account.Access {
 		err = s3err.GetAPIError(s3err.ErrAccessDenied)
 	}
 	return err

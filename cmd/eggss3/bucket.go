@@ -14,7 +14,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggss3/gateway"
-	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
 
@@ -23,7 +22,7 @@ func bucketCommand(s *settings) *cobra.Command {
 		Use: "bucket", Short: "list buckets and change their owners", Args: args(cobra.NoArgs),
 		Long: `Every directory in --dir with a valid S3 bucket name is a bucket: 3 to 63 lower-case letters,
 digits, dots and dashes. A bucket created through S3 belongs to the account that created it. One
-created on a mount has no owner: only --admin accounts can use it until it is assigned to one.
+created on a mount has no owner: only accounts with --user or --admin can use it then.
 
 ` + exitCodes,
 	}
@@ -68,35 +67,6 @@ condition key, which an earlier release has accepted: in JSON as unsupported_in_
 				}
 			}
 			return err
-		}),
-	}
-}
-
-func bucketChownCommand(s *settings) *cobra.Command {
-	return &cobra.Command{
-		Use: "chown ACCESSKEY BUCKET", Short: "change the owner of a bucket", Args: args(cobra.ExactArgs(2)),
-		Long: `chown assigns a bucket to an account, and revokes the access that its ACL and policy granted
-to others. The files in the bucket keep their POSIX owners.
-
-The directory gets the account's uid and gid, but a user's directory stays as it is if the
-account has that user's uid, or was added without --uid. A group that has more rights to a
-team's directory than others keeps it.
-
-` + exitCodes,
-		RunE: withClient(s, func(ctx context.Context, c *client.Client, a []string) error {
-			g := gateway.New(c, s.dir, s.log)
-			if _, err := g.Users().Get(ctx, a[0]); err != nil {
-				return noAccount(a[0], err)
-			}
-			t, err := g.GiveBucket(ctx, a[1], a[0])
-			if err == nil && (t.FromUID != 0 && t.FromUID != t.UID || t.FromGID != 0 && t.FromGID != t.GID) {
-				fmt.Fprintf(display.Stderr, "the directory %s belongs to %d:%d now, and no longer to %d:%d\n", a[1],
-					t.UID, t.GID, t.FromUID, t.FromGID)
-			}
-			if errors.Is(err, s3err.GetAPIError(s3err.ErrNoSuchBucket)) {
-				return fmt.Errorf("bucket %s: %w", a[1], eggs.NotExist)
-			}
-			return plain(err)
 		}),
 	}
 }

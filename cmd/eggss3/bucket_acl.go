@@ -111,12 +111,16 @@ func (g grantees) ResolveAccounts(names []string) ([]string, error) {
 
 // resolveGrants returns the ACL to store for one that versitygw has built from a request. It drops repeated grants:
 // versitygw adds the owner's to any list. It returns an S3 error.
-func resolveGrants(text []byte) ([]byte, error) {
+func resolveGrants(text []byte, hasOwner bool) ([]byte, error) {
 	acl, err := auth.ParseACL(text)
 	if err != nil {
 		return nil, err
 	}
 	resolved := auth.ACL{Owner: acl.Owner}
+	if !hasOwner {
+		resolved.Owner = ""
+		acl.Grantees = slices.DeleteFunc(acl.Grantees, func(g auth.Grantee) bool { return g.Access == acl.Owner })
+	}
 	for _, g := range acl.Grantees {
 		if permission := g.Permission; g.Type == types.TypeCanonicalUser {
 			if g, err = parseGrantee(g.Access); err != nil {
@@ -134,9 +138,12 @@ func resolveGrants(text []byte) ([]byte, error) {
 	return json.Marshal(resolved)
 }
 
-// PutBucketAcl resolves the grantees.
+// PutBucketAcl resolves the grantees. A bucket without an owner stays so, although versitygw names its root account.
 func (b backend) PutBucketAcl(ctx context.Context, bucket string, acl []byte) error {
-	acl, err := resolveGrants(acl)
+	before, err := b.bucketACL(ctx, bucket)
+	if err == nil {
+		acl, err = resolveGrants(acl, before.Owner != "")
+	}
 	if err != nil {
 		return err
 	}

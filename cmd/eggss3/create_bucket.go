@@ -56,11 +56,11 @@ func (a *api) createWithACL(r *routedRequest) error {
 // has the requested settings. S3 would reset a different ACL instead. Here that would revoke access to the objects,
 // and rclone creates the bucket before it uploads.
 func (b backend) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, acl []byte) error {
-	acl, err := resolveGrants(acl)
+	acl, err := resolveGrants(acl, true)
 	if err != nil {
 		return err
 	}
-	err = b.Gateway.CreateBucket(ctx, in, acl)
+	err = b.createBucket(ctx, in, acl)
 	if errors.Is(err, s3err.GetAPIError(s3err.ErrBucketAlreadyOwnedByYou)) &&
 		ctx.Value(string(utils.ContextKeyRegion)) == legacyRegion && b.hasSettings(ctx, in, acl) {
 		return nil

@@ -74,12 +74,18 @@ func (s *server) testElements(t *testing.T) {
 		{request: "PUT /xml?cors", body: nest("CORSConfiguration/CORSRule",
 			"<AllowedMethod>GET</AllowedMethod><AllowedMethod>PUT</AllowedMethod><AllowedOrigin>*</AllowedOrigin>@")},
 		{request: "PUT /xml?acl", body: strings.Replace(s.send(t, "GET /xml?acl", "").body, "</Grant>", "@</Grant>", 1)},
-		{request: "PUT /xml/a?acl\nx-amz-acl: private", body: nest("AccessControlPolicy", "@"),
-			refused: []string{nest("AccessControlList/Grant", "")}},
-		{request: "PUT /xml?ownershipControls",
-			body: nest("OwnershipControls/Rule", nest("ObjectOwnership", "ObjectWriter")+"@")},
-		{request: "POST " + upload, neutral: []string{nest("Size", "1") + nest("LastModified", "2020-01-01T00:00:00Z")},
-			body: nest("CompleteMultipartUpload/Part", nest("PartNumber", "1")+nest("ETag", etag)+"@")},
+		{
+			request: "PUT /xml/a?acl\nx-amz-acl: private", body: nest("AccessControlPolicy", "@"),
+			refused: []string{nest("AccessControlList/Grant", "")},
+		},
+		{
+			request: "PUT /xml?ownershipControls",
+			body:    nest("OwnershipControls/Rule", nest("ObjectOwnership", "ObjectWriter")+"@"),
+		},
+		{
+			request: "POST " + upload, neutral: []string{nest("Size", "1") + nest("LastModified", "2020-01-01T00:00:00Z")},
+			body: nest("CompleteMultipartUpload/Part", nest("PartNumber", "1")+nest("ETag", etag)+"@"),
+		},
 	} {
 		for _, element := range append(c.refused, "<Future>1</Future>", "<Future/>") {
 			name := element[1:strings.IndexAny(element, "/>")]

@@ -56,14 +56,21 @@ type server struct {
 
 // startServer starts a gateway on a cluster in memory, and then adds its account. The gateway must stop without an
 // error when the test ends.
-func startServer(t *testing.T, args ...string) *server {
+func startServer(t *testing.T, args ...string) *server { return startServerIn(t, "", args...) }
+
+// startServerIn is startServer with a new directory in the root as --dir, unless that is "".
+func startServerIn(t *testing.T, dir string, args ...string) *server {
 	s := &server{w: memcluster.New(t, memcluster.Config{}), listen: freeAddress(t), access: testAccess}
+	if dir != "" {
+		_, err := s.w.Client().Mkdir(t.Context(), eggs.Root, dir, client.CreateOptions{Mode: 0o755})
+		require.NoError(t, err)
+	}
 	key := filepath.Join(t.TempDir(), "cluster.key")
 	require.NoError(t, os.WriteFile(key, s.w.Key.Text(), 0o600))
 	t.Setenv("EGGS_CLUSTER", s.w.Nodes[0].Addr)
 	t.Setenv("EGGS_KEY_FILE", key)
 	ended := make(chan error, 1)
-	go func() { ended <- called(t.Context(), append(args, "--listen", s.listen)...) }()
+	go func() { ended <- called(t.Context(), append(args, "--listen", s.listen, "--dir", "/"+dir)...) }()
 	t.Cleanup(func() { require.NoError(t, <-ended) })
 	wait.Until(t, "the gateway responds", func() bool {
 		r, err := http.Get("http://" + s.listen)
@@ -75,7 +82,7 @@ func startServer(t *testing.T, args ...string) *server {
 	if len(ended) > 0 {
 		t.Fatal("the gateway stopped")
 	}
-	return s.addUser(t, testAccess, "--admin")
+	return s.addUser(t, testAccess, "--admin", "--dir", "/"+dir)
 }
 
 // addUser adds an account with testSecret, and returns the gateway as that account uses it.

@@ -19,9 +19,8 @@ import (
 
 // isOwner reports whether the account of a request owns the bucket that has this ACL.
 func isOwner(ctx context.Context, acl []byte) bool {
-	account, _ := ctx.Value(string(utils.ContextKeyAccount)).(auth.Account)
 	parsed, err := auth.ParseACL(acl)
-	return err == nil && parsed.Owner != "" && parsed.Owner == account.Access
+	return err == nil && parsed.Owner != "" && parsed.Owner == accountOf(ctx).Access
 }
 
 // managesPolicy reports whether a request reads or changes a bucket's policy.
@@ -30,31 +29,12 @@ func managesPolicy(ctx context.Context) bool {
 	return o != nil && o.of == oneBucket && o.selector == "policy"
 }
 
-// actingKey marks a request whose account has been adapted to its bucket.
-type actingKey struct{}
-
-// actInBucket gives a request's account the uid and gid that it has in the first bucket whose ACL is read. That is the
-// request's own, and not the source of a copy.
-func (b backend) actInBucket(ctx context.Context, bucket string, acl []byte) (err error) {
-	request, ok := ctx.(*fasthttp.RequestCtx)
-	account, isSigned := ctx.Value(string(utils.ContextKeyAccount)).(auth.Account)
-	if !ok || !isSigned || ctx.Value(actingKey{}) != nil {
-		return nil
-	}
-	request.SetUserValue(actingKey{}, true)
-	if isOwner(ctx, acl) {
-		account, err = b.ActingIn(ctx, bucket, account)
-		request.SetUserValue(string(utils.ContextKeyAccount), account)
-	}
-	return err
-}
-
 // GetBucketAcl exempts the owner's requests for the policy from authorization. versitygw calls it after it has
 // verified the signature. It also corrects the XML of the ACL.
 func (b backend) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]byte, error) {
 	acl, err := b.Gateway.GetBucketAcl(ctx, in)
 	if err == nil {
-		err = b.actInBucket(ctx, *in.Bucket, acl)
+		err = b.admit(ctx, *in.Bucket, acl)
 	}
 	if request, ok := ctx.(*fasthttp.RequestCtx); ok && err == nil && managesPolicy(ctx) && isOwner(ctx, acl) {
 		request.SetUserValue(string(utils.ContextKeyIsRoot), true)
@@ -67,35 +47,40 @@ func (b backend) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]
 	return acl, err
 }
 
-// GetBucketPolicy adds a statement that allows everything when the policy is evaluated for the owner. Without a
-// policy, versitygw would not let the owner bypass governance mode.
+// GetBucketPolicy adds a statement when the policy is evaluated for the owner, or for a person in a bucket without one.
+// Without a policy, versitygw would not let the owner bypass governance mode.
 func (b backend) GetBucketPolicy(ctx context.Context, bucket string) ([]byte, error) {
 	text, err := b.Gateway.GetBucketPolicy(ctx, bucket)
 	none := errors.Is(err, s3err.GetAPIError(s3err.ErrNoSuchBucketPolicy))
-	if err != nil && !(none && bypasses(ctx)) || managesPolicy(ctx) {
+	if err != nil && !(none && (bypasses(ctx) || hasPerson(ctx))) || managesPolicy(ctx) {
 		return text, err
 	}
-	acl, failed := b.Gateway.GetBucketAcl(ctx, &s3.GetBucketAclInput{Bucket: &bucket})
-	if failed != nil || !isOwner(ctx, acl) {
-		return text, cmp.Or(failed, err)
+	acl, failed := b.bucketACL(ctx, bucket)
+	switch access := accountOf(ctx).Access; {
+	case failed != nil || access == "":
+	case acl.Owner == access && (!none || bypasses(ctx)):
+		return withStatement(text, bucket, access, []string{"s3:*"})
+	case acl.Owner == "" && hasPerson(ctx):
+		return withStatement(text, bucket, access, ownerlessActions)
 	}
-	if none {
-		text = []byte("{}")
-	}
+	return text, cmp.Or(failed, err)
+}
+
+// withStatement returns a policy, which may be nil, with a statement that allows actions to an account.
+func withStatement(text []byte, bucket, access string, actions []string) ([]byte, error) {
 	var policy struct {
 		Version   json.RawMessage `json:",omitempty"`
 		Statement []json.RawMessage
 	}
-	if err := json.Unmarshal(text, &policy); err != nil {
+	if err := json.Unmarshal(text, &policy); err != nil && text != nil {
 		return nil, fmt.Errorf("decode the policy of bucket %s: %w", bucket, err)
 	}
 	allow, err := json.Marshal(map[string]any{
-		"Effect": "Allow", "Action": "s3:*",
-		"Principal": ctx.Value(string(utils.ContextKeyAccount)).(auth.Account).Access,
-		"Resource":  []string{auth.ResourceArnPrefix + bucket, auth.ResourceArnPrefix + bucket + "/*"},
+		"Effect": "Allow", "Action": actions, "Principal": access,
+		"Resource": []string{auth.ResourceArnPrefix + bucket, auth.ResourceArnPrefix + bucket + "/*"},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("encode the owner's statement for bucket %s: %w", bucket, err)
+		return nil, fmt.Errorf("encode a statement for bucket %s: %w", bucket, err)
 	}
 	policy.Statement = append(policy.Statement, allow)
 	return json.Marshal(policy)

@@ -7,13 +7,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggss3/gateway"
 	"eggsfs/cmd/eggss3/smallfile"
 	"eggsfs/cmd/eggss3/users"
 	"eggsfs/eggs"
@@ -65,22 +69,30 @@ func noAccount(access string, err error) error {
 func userAddCommand(s *settings) *cobra.Command {
 	u := users.User{}
 	var secretFile string
+	var groups []uint
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
 		Use: "add NAME", Short: "create an account and print its secret key", Args: args(cobra.ExactArgs(1)),
 		Long: `add creates an account and prints its access key and secret key. The secret is shown only
-once: to replace it, remove the account and add it again with the same access key. On a
-mount, the account's objects belong to --uid and --gid. Without --uid, those in a user's
-directory that the account owns as a bucket belong to that user.
+once: to replace it, remove the account and add it again with the same access key.
 
-An account can use its own buckets and those that others share with it. An --admin account
-can use all buckets. The buckets that an account creates have no quota, so give
---fixed-buckets to one that has limits.
+An account with --user can do to a file what that user can do on a mount, and no more. It needs
+no grant in a bucket without an owner, and has fixed buckets. Each gateway asks its machine for
+the user's groups. If that does not know the user, give --uid, --gid and --groups too.
+
+Any other account ignores the permissions of files. It can use its own buckets and those that
+others share with it, or with --admin all. The buckets that it creates have no quota, so give
+--fixed-buckets to one that has limits. On a mount, its objects belong to --uid and --gid.
+Without --uid, those in a user's directory that it owns as a bucket belong to that user.
 
 ` + exitCodes,
-		Example: "  eggss3 user add backup\n  eggss3 user add ann --access AKIA5ZQ --secret-file ann.secret",
+		Example: "  eggss3 user add anna --user anna\n  eggss3 user add backup\n" +
+			"  eggss3 user add ann --access AKIA5ZQ --secret-file ann.secret",
 		RunE: withClient(s, func(ctx context.Context, c *client.Client, a []string) error {
 			u.Name, u.UIDGiven = a[0], new(cmd.Flags().Changed("uid"))
+			if err := setIDs(&u, cmd.Flags(), groups); err != nil {
+				return err
+			}
 			u.Access = cmp.Or(u.Access, u.Name)
 			u.Secret = rand.Text() + rand.Text()[:14] // 40 characters, as clients know it
 			if secretFile != "" {
@@ -112,6 +124,8 @@ can use all buckets. The buckets that an account creates have no quota, so give
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
+	f.StringVar(&u.Login, "user", "", "act as this user does on a mount")
+	f.UintSliceVar(&groups, "groups", nil, "with --user: store these group ids, and ask no machine for them")
 	f.BoolVar(&u.Admin, "admin", false, "grant full access to all buckets")
 	f.BoolVar(&u.FixedBuckets, "fixed-buckets", false,
 		"bar the account from creating and removing buckets, and from enabling object lock")
@@ -123,6 +137,40 @@ can use all buckets. The buckets that an account creates have no quota, so give
 		f.Lookup(name).DefValue = "yours"
 	}
 	return cmd
+}
+
+// setIDs completes an account that has a user.
+func setIDs(u *users.User, flags *pflag.FlagSet, groups []uint) error {
+	hasUID, hasGID, hasGroups := flags.Changed("uid"), flags.Changed("gid"), flags.Changed("groups")
+	switch {
+	case !flags.Changed("user") && !hasGroups:
+		return nil
+	case u.Login == "":
+		return usageError{errors.New("--user needs a login name, and --groups needs --user")}
+	case u.Admin:
+		return usageError{errors.New("--admin ignores the permissions of files, so it can't have --user")}
+	case hasUID != hasGID || hasUID && !hasGroups:
+		return usageError{errors.New("with --user, give --uid and --gid only together, and with --groups")}
+	case slices.ContainsFunc(groups, func(gid uint) bool { return gid > math.MaxUint32 }):
+		return usageError{errors.New("--groups: a group id has 32 bits")}
+	}
+	u.UIDGiven, u.FixedBuckets = new(true), true
+	if !hasUID {
+		ids, err := users.LookUp(u.Login)
+		if errors.Is(err, eggs.Permission) {
+			return usageError{fmt.Errorf("--user: %w", display.RootCause(err))}
+		} else if err != nil {
+			return err
+		}
+		u.UID, u.GID = ids.UID, ids.GID
+	}
+	if hasGroups {
+		u.Groups = []uint32{u.GID}
+	}
+	for _, gid := range groups {
+		u.Groups = append(u.Groups, uint32(gid))
+	}
+	return nil
 }
 
 func userListCommand(s *settings) *cobra.Command {
@@ -137,7 +185,7 @@ func userListCommand(s *settings) *cobra.Command {
 				return printJSON(append([]users.User{}, list...))
 			}
 			w := tabwriter.NewWriter(display.NewWriter(os.Stdout), 0, 1, 2, ' ', 0)
-			fmt.Fprintln(w, "NAME\tACCESS KEY\tROLE\tUID\tGID\tBUCKETS")
+			fmt.Fprintln(w, "NAME\tACCESS KEY\tROLE\tUID\tGID\tBUCKETS\tFILE PERMISSIONS")
 			for _, u := range list {
 				role := "user"
 				if u.Admin {
@@ -147,7 +195,12 @@ func userListCommand(s *settings) *cobra.Command {
 				if u.FixedBuckets {
 					buckets = "fixed"
 				}
-				fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\n", u.Name, u.Access, role, u.UID, u.GID, buckets)
+				permissions := "ignored"
+				if u.Login != "" {
+					permissions = "of " + display.Cell(u.Login)
+				}
+				fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\n", u.Name, u.Access, role, u.UID, u.GID, buckets,
+					permissions)
 			}
 			return w.Flush()
 		}),
@@ -158,11 +211,21 @@ func userRemoveCommand(s *settings) *cobra.Command {
 	return &cobra.Command{
 		Use: "remove ACCESSKEY", Short: "remove an account", Args: args(cobra.ExactArgs(1)),
 		Long: `remove makes all gateways reject an access key, starting with the next request. Its buckets
-and objects are kept.
+and objects are kept. It names the buckets that the key still owns or appears in: their policies
+stay in force, and a new account with the same key would get these rights.
 
 ` + exitCodes,
 		RunE: withClient(s, func(ctx context.Context, c *client.Client, a []string) error {
-			return noAccount(a[0], users.New(c, s.dir).Remove(ctx, a[0]))
+			owned, granted, err := gateway.New(c, s.dir, s.log).RemoveAccount(ctx, a[0])
+			if len(owned) > 0 {
+				fmt.Fprintf(display.Stderr, "%s still owns the buckets %s: see 'eggss3 bucket chown'\n", a[0],
+					strings.Join(owned, ", "))
+			}
+			if len(granted) > 0 {
+				fmt.Fprintf(display.Stderr, "%s still appears in the policy or ACL of the buckets %s\n", a[0],
+					strings.Join(granted, ", "))
+			}
+			return noAccount(a[0], plain(err))
 		}),
 	}
 }

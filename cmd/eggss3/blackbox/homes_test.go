@@ -3,33 +3,28 @@ package blackbox
 import (
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"eggsfs/internal/procs"
-	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
-	"eggsfs/jepsen/cluster"
 )
 
 const labGroup = 3000
 
 // member is a user without a key, with a home and an account.
 type member struct {
-	t    *testing.T
-	s    *system
-	name string
-	uid  uint32
-	s3   *minio.Core
+	t                *testing.T
+	s                *system
+	name             string
+	uid              uint32
+	secret, endpoint string
+	s3               *minio.Core
 }
 
 // shell runs a script in /home.
@@ -49,6 +44,15 @@ func (m *member) do(format string, a ...any) {
 	m.t.Helper()
 	_, err := m.shell(format, a...)
 	require.NoError(m.t, err)
+}
+
+// client runs a script in which aws and rclone have the member's account.
+func (m *member) client(script string) string {
+	m.t.Helper()
+	return m.s.run(m.t, []string{
+		"AWS_ACCESS_KEY_ID=" + m.name, "AWS_SECRET_ACCESS_KEY=" + m.secret, "RCLONE_CONFIG=/dev/null",
+		"RCLONE_S3_PROVIDER=Other", "RCLONE_S3_ENV_AUTH=true", "RCLONE_S3_ENDPOINT=" + m.endpoint,
+	}, "bash", "-ec", `aws() { command aws --endpoint-url `+m.endpoint+` "$@"; }; `+script)
 }
 
 func (m *member) put(path, content string) error {
@@ -105,69 +109,90 @@ func (m *member) exceedQuota() {
 	m.isRefused("QuotaExceeded", err)
 }
 
-// followRecipe makes the homes as the installation guide does, and then types the commands of the gateway's guide.
-func followRecipe(t *testing.T, s *system) (anna, ben *member) {
-	page, err := os.ReadFile("../../../docs/guide/gateway.md")
-	require.NoError(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## Homes and team directories\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, -1)
-	if len(blocks) != 3 {
-		t.Fatalf("the recipe has the blocks %q, want those of a user, a team and its members", blocks)
+// TestHomes: by the guide's recipe, two members of a team work through a mount and through S3, beside an outsider.
+func TestHomes(t *testing.T) {
+	h := newHomes(t)
+	blocks := blocksOf(t, "guide/gateway.md", "## Homes and team directories")
+	anna, ben, olga := h.addMember("anna", blocks[0]), h.addMember("ben", blocks[0]), h.addMember("olga", blocks[0])
+	h.asRoot(blocks[1] + "eggs chmod 700 /home/anna /home/ben /home/olga")
+	admin := h.addMember("admin", "eggss3 user add anna --admin --dir /home")
+	for _, bucket := range []string{"anna", "ben", "team"} {
+		anna.isRefused("AccessDenied", anna.s3.EnableVersioning(t.Context(), bucket))
+		require.NoError(t, admin.s3.EnableVersioning(t.Context(), bucket))
 	}
-	addr, err := cluster.FreeAddr()
-	require.NoError(t, err)
-	root := func(script string, env ...string) string {
-		script = strings.NewReplacer("$(id -u anna)", "2001", "$(id -g anna)", "2001", "$(id -u ben)", "2002",
-			"$(id -g ben)", "2002", "anna:lab", fmt.Sprint("2001:", labGroup), "/mnt/eggs", s.mnt, "10.0.0.1:9000", addr,
-		).Replace(script)
-		env = append(env, "PATH="+s.bin+":/usr/bin:/bin", "EGGS_CLUSTER="+s.Addrs()[0], "EGGS_KEY_FILE="+s.Key())
-		return s.run(t, env, "bash", "-ec", script)
+	useClients(anna, ben, olga)
+	workInTurn(anna, ben)
+
+	require.NoError(t, anna.put("team/left", "x"))
+	require.NoError(t, anna.s3.RemoveObject(t.Context(), "team", "left", minio.RemoveObjectOptions{}))
+	if who, err := anna.shell("eggs snapshots --who team/left"); !strings.Contains(who, "s3/anna") {
+		t.Errorf("the deletion through S3 is shown as %q, %v", who, err)
 	}
-	key := filepath.Join(s.dir, "s3.key")
-	root("eggs mkdir /home; eggs policy set /home files=changeable snapshot=7d; eggs key make --role client s3 -o " + key)
-	require.NoError(t, os.Chmod(s.dir, 0o755))
-	root("cp " + s.bin + "/eggs " + s.dir)
-	var members []*member
-	var secrets []string
-	for i, name := range []string{"anna", "ben"} {
-		m := &member{t: t, s: s, name: name, uid: uint32(2001 + i)}
-		root(fmt.Sprintf("eggs mkdir /home/%s; eggs chown %d:%[2]d /home/%[1]s; eggs policy set /home/%[1]s quota=8MiB "+
-			"history=100MiB", name, m.uid))
-		printed := strings.Fields(root(strings.ReplaceAll(blocks[0], "anna", name)))
-		secrets = append(secrets, printed[len(printed)-1])
-		m.s3, err = minio.NewCore(addr, &minio.Options{Creds: credentials.NewStaticV4(name, secrets[i], ""), Region: region})
-		require.NoError(t, err)
-		members = append(members, m)
+	h.asRoot(blocks[2])
+	newcomer := h.addMember("anna", "eggss3 user add anna --user anna --dir /home --uid 2009 --gid 2009 --groups 2009")
+	for _, bucket := range []string{"anna", "team"} {
+		newcomer.isRefused("AccessDenied", newcomer.put(bucket+"/mine", "x"))
 	}
-	gateway, err := procs.Start(procs.Command{
-		Name: "gateway", Path: filepath.Join(s.bin, "eggss3"), Log: filepath.Join(s.dir, "homes.log"),
-		Args: []string{s.Addrs()[0], "--key-file", key, "--listen", addr, "--dir", "/home"},
-	})
-	require.NoError(t, err)
-	t.Cleanup(func() { gateway.Stop(0) })
-	require.NoError(t, gateway.WaitReady(t.Context()))
-	root(blocks[1])
-	root(blocks[2], "AWS_ACCESS_KEY_ID=anna", "AWS_SECRET_ACCESS_KEY="+secrets[0])
-	return members[0], members[1]
 }
 
-// TestHomes: by the guide's recipe, two users work through a mount and through S3. Neither loses a right, reads the
-// other's private file, or gets around a quota.
-func TestHomes(t *testing.T) {
-	needs.Root(t)
-	needs.Mount(t)
-	needs.Programs(t, "setfacl", "/usr/bin/aws")
-	t.Parallel()
-	s, err := start()
-	require.NoError(t, err)
-	t.Cleanup(s.close)
-	anna, ben := followRecipe(t, s)
-	for _, bucket := range []string{"anna", "team"} {
-		require.NoError(t, anna.s3.EnableVersioning(t.Context(), bucket))
+// TestHomesOfReleasedAccounts: the recipe of 0.7 still works, and the release's page converts its result.
+func TestHomesOfReleasedAccounts(t *testing.T) {
+	h := newHomes(t)
+	const add = "printed=$(eggss3 user add anna --dir /home " +
+		"--uid $(id -u anna) --gid $(id -u anna) --fixed-buckets); eggss3 bucket chown anna anna --dir /home; echo $printed"
+	anna, ben := h.addMember("anna", add), h.addMember("ben", add)
+	h.asRoot("eggs mkdir /home/team; eggs chown 2001:lab /home/team; eggs chmod 2770 /home/team; " +
+		"setfacl -d -m g::rwx /mnt/eggs/home/team; eggss3 bucket chown anna team --dir /home")
+	require.NoError(t, anna.s3.SetBucketPolicy(t.Context(), "team", `{"Statement": [{"Effect": "Allow",
+		"Principal": {"AWS": ["ben"]}, "Resource": ["arn:aws:s3:::team", "arn:aws:s3:::team/*"],
+		"Action": ["s3:Get*", "s3:List*", "s3:PutObject", "s3:DeleteObject*", "s3:AbortMultipartUpload"]}]}`))
+	for bucket, owner := range map[string]*member{"anna": anna, "team": anna, "ben": ben} {
+		require.NoError(t, owner.s3.EnableVersioning(t.Context(), bucket))
 	}
-	require.NoError(t, ben.s3.EnableVersioning(t.Context(), "ben"))
 	ben.isRefused("AccessDenied", ben.s3.SetBucketPolicy(t.Context(), "team", ""))
+	workInTurn(anna, ben)
+
+	anna.do("echo x >team/read-only; chmod 444 team/read-only")
+	require.NoError(t, ben.put("team/read-only", "replaced"))
+	blocks := blocksOf(t, "releases/0.8.md", "### Converting S3 accounts")
+	for _, m := range []*member{anna, ben} {
+		h.asRoot("echo " + m.secret + " >" + m.name + ".secret\n" + strings.ReplaceAll(blocks[0]+blocks[1], "anna", m.name))
+	}
+	h.asRoot("eggss3 bucket chown --none team --dir /home")
+	ben.isRefused("AccessDenied", ben.put("team/read-only", "again"))
+	ben.reads("team/read-only", "replaced")
+	anna.reads("anna/private-anna", "two")
+	_, err := ben.get("anna/anna/put/file")
+	ben.isRefused("AccessDenied", err)
+}
+
+// useClients has members and an outsider run aws cli and rclone. A sync deleted a colleague's private file, and a move
+// made one readable for all.
+func useClients(anna, ben, olga *member) {
+	t := anna.t
+	anna.do("mkdir -p team/p/closed; echo open >team/p/open; echo closed >team/p/closed/f; chmod 700 team/p/closed; " +
+		"head -c 9M /dev/urandom >team/large; chmod 600 team/large")
+	for m, want := range map[*member]string{anna: "anna team", ben: "ben team", olga: "olga"} {
+		if got := m.client("rclone lsf :s3: | tr -d / | xargs"); got != want+"\n" {
+			t.Errorf("%s sees the buckets %q, want %q", m.name, got, want)
+		}
+	}
+	ben.client("aws s3 sync s3://team/p p; test -s p/open; test ! -e p/closed; echo new >p/new; rm p/open; " +
+		"aws s3 sync --delete p s3://team/p; echo more >more; rclone copy more :s3:team/p")
+	anna.do("test ! -e team/p/open; echo changed >>team/p/new; echo changed >>team/p/more")
+	anna.reads("team/p/closed/f", "closed\n")
+	anna.client("aws s3 mv s3://team/large s3://team/moved")
+	anna.do("test $(stat -c %%a:%%s team/moved) = 600:%d", 9<<20)
+	for _, denied := range []string{"aws s3 cp s3://team/p/new .", "rclone --retries 1 lsf :s3:team"} {
+		if got := olga.client(denied + " 2>&1 || echo failed"); !strings.Contains(got, "403") {
+			t.Errorf("the outsider runs %s: %s", denied, got)
+		}
+	}
+}
+
+// workInTurn checks that neither member loses a right, reads the other's private file, or gets around a quota.
+func workInTurn(anna, ben *member) {
+	t := anna.t
 	for _, pair := range [][2]*member{{anna, ben}, {ben, anna}} {
 		m, other := pair[0], pair[1]
 		changeInTurn(m, m, m.name)

@@ -11,9 +11,12 @@ import (
 	"eggsfs/internal/model/actor"
 )
 
+// accountKey is versitygw's key for the account in a request's context.
+const accountKey = "account"
+
 // accountOf returns the account that made a request. That of a request without a signature is empty.
 func accountOf(ctx context.Context) auth.Account {
-	a, _ := ctx.Value("account").(auth.Account)
+	a, _ := ctx.Value(accountKey).(auth.Account)
 	return a
 }
 

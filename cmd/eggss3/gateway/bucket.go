@@ -99,7 +99,8 @@ func (g *Gateway) taken(ctx context.Context, name string, bucket eggs.InodeID, b
 	switch {
 	case err != nil:
 		return g.fail(err)
-	case s.owner != "" && s.owner == by:
+	case s.owner != "" && s.owner == by,
+		s.owner == "" && personOf(ctx) != nil && g.permit(ctx, bucket, nil, asCd) == nil: // as rclone does before a put
 		return s3err.GetBucketErr(s3err.ErrBucketAlreadyOwnedByYou, name)
 	}
 	return s3err.GetBucketErr(s3err.ErrBucketAlreadyExists, name)
@@ -215,7 +216,7 @@ func (g *Gateway) removeUploads(ctx context.Context, name string, bucket, base e
 // namedBucket is a bucket in a list of them.
 type namedBucket struct {
 	client.Entry
-	owner string // its access key; "": a mount made it
+	*settings
 }
 
 // buckets lists the buckets whose names begin with prefix, by name.
@@ -236,13 +237,28 @@ func (g *Gateway) buckets(ctx context.Context, prefix string) ([]namedBucket, er
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, namedBucket{e, s.owner})
+		all = append(all, namedBucket{e, s})
 	}
 	slices.SortFunc(all, func(a, b namedBucket) int { return cmp.Compare(a.Name, b.Name) })
 	return all, nil
 }
 
-// ListBuckets lists the buckets of an account, or all for an admin. The date is when the bucket got its name.
+// isListed reports whether a bucket is the account's own, or one that its person may enter. An admin sees all.
+func (g *Gateway) isListed(ctx context.Context, b namedBucket, in s3response.ListBucketsInput) (bool, error) {
+	if personOf(ctx) == nil {
+		return in.IsAdmin || b.owner == in.Owner, nil
+	}
+	if b.owner != "" && !slices.Contains(b.keys(), in.Owner) {
+		return false, nil
+	}
+	err := g.permit(ctx, b.Target, nil, asCd)
+	if isDenial(err) {
+		return false, nil
+	}
+	return err == nil, unlessGone(err)
+}
+
+// ListBuckets lists the buckets of an account. The date is when the bucket got its name.
 func (g *Gateway) ListBuckets(ctx context.Context, in s3response.ListBucketsInput) (
 	s3response.ListAllMyBucketsResult, error,
 ) {
@@ -253,7 +269,12 @@ func (g *Gateway) ListBuckets(ctx context.Context, in s3response.ListBucketsInpu
 	}
 	some := &out.Buckets.Bucket
 	for _, b := range all {
-		if b.Name <= in.ContinuationToken || !in.IsAdmin && b.owner != in.Owner {
+		if b.Name <= in.ContinuationToken {
+			continue
+		}
+		if shown, err := g.isListed(ctx, b, in); err != nil {
+			return out, g.fail(err)
+		} else if !shown {
 			continue
 		}
 		if len(*some) >= int(in.MaxBuckets) {

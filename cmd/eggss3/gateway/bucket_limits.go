@@ -100,7 +100,8 @@ func (g *Gateway) renewSettings(ctx context.Context, bucket eggs.InodeID, s sett
 		err = g.writeSettings(ctx, dir, bucket, &s, file)
 	}
 	if err == nil {
-		err = dropSettingsFile(ctx, g, bucket.String()+lifecycleSuffix)
+		err = errors.Join(dropSettingsFile(ctx, g, bucket.String()+lifecycleSuffix),
+			dropSettingsFile(ctx, g, bucket.String()+userLeftSuffix))
 	}
 	switch {
 	case err != nil:

@@ -46,6 +46,9 @@ func (g *Gateway) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([
 
 // PutBucketAcl replaces the ACL.
 func (g *Gateway) PutBucketAcl(ctx context.Context, name string, acl []byte) error {
+	if err := g.protectUsers(ctx, name); err != nil {
+		return err
+	}
 	return g.change(ctx, name, func(s *settings) { s.ACL = acl })
 }
 
@@ -56,6 +59,9 @@ func (g *Gateway) GetBucketPolicy(ctx context.Context, name string) ([]byte, err
 
 // PutBucketPolicy replaces the policy.
 func (g *Gateway) PutBucketPolicy(ctx context.Context, name string, policy []byte) error {
+	if err := g.protectUsers(ctx, name); err != nil {
+		return err
+	}
 	return g.change(ctx, name, func(s *settings) { s.Policy = string(policy) })
 }
 

@@ -12,11 +12,18 @@
 //	TOP/.eggss3/buckets/ID               the settings of the bucket whose directory has this inode
 //	TOP/.eggss3/buckets/ID.lifecycle     its lifecycle configuration, as XML
 //	TOP/.eggss3/buckets/ID.lock          its object lock configuration, as JSON
-//	TOP/.eggss3/buckets/ID.of-users      empty; the directory is a home or a team's: see owners.go
+//	TOP/.eggss3/buckets/ID.of-users      empty; the directory is a home or a team's: see compat.go
+//	TOP/.eggss3/buckets/ID.user-left     empty; the owner had a user, and was removed: see person.go
 //	TOP/.eggss3/users/ACCESSKEY          an account: see package users
 //
 // TOP is the directory that --dir names, the root by default. No part of a key may be ".eggss3" or ".eggss3-UPLOAD",
 // and no list shows these names. The TOP of one gateway may lie in a bucket of another.
+//
+// # Permissions of files
+//
+// A request of an account that has a user has a Person, and can do to a file only what that user can on a mount.
+// Gateway.permit decides that for the present (access.go), and package past for old versions. Lists omit the rest
+// (list_visible.go). Other requests ignore permissions, apart from the rules in compat.go.
 //
 // # Attributes of objects
 //

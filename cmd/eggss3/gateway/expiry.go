@@ -29,6 +29,7 @@ type expiry struct {
 	now          time.Time
 	dirs         client.CreateOptions // of the directories that are removed with their last object
 	expired      atomic.Int64
+	denied       atomic.Int64 // prefixes, objects and versions
 }
 
 // errReplaced ends an expiry whose configuration is no longer in force.
@@ -68,6 +69,9 @@ func (l Lifecycles) applyAt(ctx context.Context, bucket client.Entry, file eggs.
 	if x.rules, err = lifecycle.Parse(text); err != nil {
 		return &eggs.Error{Op: "gateway.expire", Inode: file, Kind: eggs.Corrupt, Err: err}
 	}
+	if ctx, err = l.g.asOwner(ctx, bucket.Target); err != nil {
+		return fmt.Errorf("apply the lifecycle rules of bucket %s: %w", x.name, err)
+	}
 	err = x.abortUploads(ctx)
 	for _, prefix := range x.rules.Prefixes() {
 		err = errors.Join(err, x.expireBelow(ctx, prefix))
@@ -78,6 +82,9 @@ func (l Lifecycles) applyAt(ctx context.Context, bucket client.Entry, file eggs.
 	}
 	if n := x.expired.Load(); n > 0 {
 		l.g.log.Info("lifecycle rules deleted objects", "bucket", x.name, "objects_and_versions", n)
+	}
+	if n := x.denied.Load(); n > 0 {
+		l.g.log.Warn("lifecycle rules left what their owner's user may not delete", "bucket", x.name, "count", n)
 	}
 	switch {
 	case errors.Is(err, errReplaced):
@@ -116,6 +123,10 @@ func (x *expiry) abortUploads(ctx context.Context) error {
 func (x *expiry) expireBelow(ctx context.Context, prefix string) (failed error) {
 	for q := (query{prefix: prefix, most: listPage - 1}); ; {
 		page, err := x.g.list(ctx, x.bucket, q)
+		if isDenial(err) {
+			x.denied.Add(1)
+			return failed
+		}
 		if err == nil {
 			err = x.inForce(ctx)
 		}
@@ -177,6 +188,8 @@ func (x *expiry) expire(ctx context.Context, key string, p place) error {
 	switch {
 	case err == nil:
 		x.expired.Add(1)
+	case isDenial(err):
+		x.denied.Add(1)
 	case !again(err):
 		return fmt.Errorf("delete %q: %w", key, err)
 	}
@@ -233,9 +246,15 @@ func (x *expiry) expireVersions(ctx context.Context, k *keyVersions) error {
 		if err := x.inForce(ctx); err != nil {
 			return err
 		}
-		switch err := k.deleteEarlier(ctx, i); {
+		err := k.permitPurge(ctx, i)
+		if err == nil {
+			err = k.deleteEarlier(ctx, i)
+		}
+		switch {
 		case err == nil:
 			x.expired.Add(1)
+		case isDenial(err):
+			x.denied.Add(1)
 		case errors.Is(err, errProtected):
 			return nil
 		case !errors.Is(err, errRetained):

@@ -33,6 +33,13 @@ func (g *Gateway) putFolder(ctx context.Context, o *newObject) (*client.Attr, er
 	if err != nil {
 		return nil, err
 	}
+	before, err := g.c.Stat(ctx, dir)
+	if err == nil {
+		err = g.permit(ctx, before.Owner, &before, asSetfattr)
+	}
+	if err != nil {
+		return nil, err
+	}
 	// The ETag comes first: it decides between two that put the directory if it is no object.
 	x := o.attributes(dir)
 	alone := guard.absent && (old.Attr == nil || old.Attr.Xattrs[etagAttr] == nil)
@@ -125,7 +132,7 @@ func (g *Gateway) pruneLast(ctx context.Context, bucket eggs.InodeID, dirs []str
 // it did. A directory in which a file is being written is not empty.
 func (g *Gateway) removeEmpty(ctx context.Context, dir eggs.InodeID, name string) bool {
 	e, err := g.c.Lookup(ctx, dir, name)
-	if err != nil || !isPlainDir(e) {
+	if err != nil || !isPlainDir(e) || g.permit(ctx, dir, e.Attr, asRm) != nil {
 		return false
 	}
 	some, _, _, err := g.c.ReadDir(ctx, e.Target, 0, 1, false)

@@ -5,14 +5,17 @@ import (
 	"errors"
 	"log/slog"
 	"path"
+	"time"
 
 	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3err"
+	"golang.org/x/time/rate"
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggss3/users"
 	"eggsfs/eggs"
+	pastaccess "eggsfs/internal/client/past"
 	"eggsfs/internal/model/fileattr"
 )
 
@@ -26,7 +29,9 @@ type Gateway struct {
 	log *slog.Logger
 	top string // path of the directory that has the buckets
 
-	users *users.Store
+	users    *users.Store
+	past     *pastaccess.Checker
+	refusals rate.Sometimes // of accounts whose users are unknown, in the log
 
 	// Authorize checks that the request in ctx may perform an action that sets or ends the protection of versions. It
 	// returns an S3 error. New allows all.
@@ -43,6 +48,7 @@ type Gateway struct {
 func New(c *client.Client, top string, log *slog.Logger) *Gateway {
 	return &Gateway{
 		c: cluster{c}, log: log, top: path.Join("/", top), users: users.New(c, top),
+		past: pastaccess.NewChecker(c, c.Root(), false), refusals: rate.Sometimes{Interval: time.Minute},
 		Authorize:        func(context.Context, string, string, auth.Action) error { return nil },
 		AuthorizePrivate: func(context.Context, string, string, string) error { return nil },
 	}

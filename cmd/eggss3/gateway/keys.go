@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -58,7 +59,8 @@ func badKey(part string) error {
 	return e
 }
 
-// parent returns the directory of a place. Kind NotExist when there is none, NotDir when an object is in the way.
+// parent returns the directory of a place. Kind NotExist when there is none, NotDir when an object is in the way. A
+// person must be able to search the directories that exist.
 func (g *Gateway) parent(ctx context.Context, bucket eggs.InodeID, p place) (eggs.InodeID, error) {
 	dir := bucket
 	for i, name := range p.dirs {
@@ -73,14 +75,17 @@ func (g *Gateway) parent(ctx context.Context, bucket eggs.InodeID, p place) (egg
 			err = eggs.NotDir
 		}
 		if err != nil {
-			return 0, err
+			return 0, cmp.Or(g.permit(ctx, dir, nil, asCd), err)
 		}
 		dir = e.Target
+	}
+	if err := g.permit(ctx, dir, nil, asCd); err != nil {
+		return 0, err
 	}
 	return dir, nil
 }
 
-// makeParent is parent that makes the missing directories.
+// makeParent is parent that makes the missing directories. It checks only a person's right to that.
 func (g *Gateway) makeParent(ctx context.Context, bucket eggs.InodeID, p place, o client.CreateOptions) (
 	eggs.InodeID, error,
 ) {
@@ -88,7 +93,12 @@ func (g *Gateway) makeParent(ctx context.Context, bucket eggs.InodeID, p place, 
 	for _, name := range p.dirs {
 		e, err := g.c.Lookup(ctx, dir, name)
 		if errors.Is(err, eggs.NotExist) {
-			e.Target, err = makeDir(ctx, g, bucket, dir, name, o)
+			if err = nil; p.dirs[0] != hidden {
+				err = g.permit(ctx, dir, nil, asRm)
+			}
+			if err == nil {
+				e.Target, err = makeDir(ctx, g, bucket, dir, name, o)
+			}
 			if errors.Is(err, eggs.Exist) { // it was created concurrently
 				e, err = g.c.Lookup(ctx, dir, name)
 			}

@@ -51,7 +51,7 @@ func (g *Gateway) list(ctx context.Context, bucket eggs.InodeID, q query) (*list
 	if q.most <= 0 {
 		return l, nil
 	}
-	c, err := openAt(ctx, now{g.c}, bucket, q.prefix, q.after, min(q.most+1, listPage))
+	c, err := g.openFor(ctx, now{g.c}, bucket, q)
 	if err != nil {
 		return nil, err
 	}

@@ -48,6 +48,14 @@ type upload struct {
 	sumType           types.ChecksumType
 	begun             eggs.Time
 	lock              eggs.ObjectLock
+	mode              *uint32 // see commonMode
+	isRoots           bool    // root owns its directory
+}
+
+// isOpenTo reports whether a request may see and use an upload. A person has only his own, and none into
+// which he could have moved the files of others on a mount.
+func (u *upload) isOpenTo(ctx context.Context) bool {
+	return personOf(ctx) == nil || u.isRoots && u.initiator == accountOf(ctx).Access
 }
 
 // isUploadID reports whether a name can be that of an upload. A bucket's .eggss3 may contain other things: if the
@@ -76,7 +84,7 @@ func uploadOf(bucket, base eggs.InodeID, e *client.Entry) *upload {
 		id: e.Name, dir: e.Target, base: base, bucket: bucket, lock: lock,
 		key: q.Get(uploadKey), initiator: q.Get(uploadInitiator),
 		algorithm: types.ChecksumAlgorithm(q.Get(uploadAlgorithm)), sumType: types.ChecksumType(q.Get(uploadSumType)),
-		begun: e.Time,
+		begun: e.Time, mode: commonMode(e.Attr.Xattrs), isRoots: e.Attr.UID == 0,
 	}
 }
 
@@ -98,7 +106,7 @@ func (g *Gateway) upload(ctx context.Context, bucket, key, id string) (*upload, 
 		return nil, g.fail(err)
 	}
 	u := uploadOf(dir, base.Target, &e)
-	if u == nil || u.key != key {
+	if u == nil || u.key != key || !u.isOpenTo(ctx) {
 		return nil, s3err.GetNoSuchUploadErr(id)
 	}
 	return u, nil
@@ -119,6 +127,9 @@ func (g *Gateway) CreateMultipartUpload(ctx context.Context, in s3response.Creat
 		return out, err
 	case p.folder:
 		return out, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
+	}
+	if err := g.permitUpload(ctx, bucket, p); err != nil {
+		return out, g.fail(err)
 	}
 	lock, err := g.ObjectLocks().requested(
 		ctx, *in.Bucket, p, in.ObjectLockMode, in.ObjectLockRetainUntilDate, in.ObjectLockLegalHoldStatus)
@@ -154,6 +165,36 @@ func (g *Gateway) CreateMultipartUpload(ctx context.Context, in s3response.Creat
 	return s3response.InitiateMultipartUploadResult{Bucket: *in.Bucket, Key: key, UploadId: id.String()}, nil
 }
 
+// permitUpload refuses an upload early that its person could not complete now.
+func (g *Gateway) permitUpload(ctx context.Context, bucket eggs.InodeID, p place) error {
+	for personOf(ctx) != nil {
+		dir, err := g.parent(ctx, bucket, p)
+		if err == nil {
+			return g.permitPut(ctx, dir, p.name)
+		}
+		last := len(p.dirs) - 1
+		if last < 0 || !errors.Is(err, eggs.NotExist) {
+			return err
+		}
+		p = place{dirs: p.dirs[:last], name: p.dirs[last]}
+	}
+	return nil
+}
+
+// makeUploadDir makes the directory of an upload. That of a person is root's, like the one above it: he may lack the
+// right to write to the bucket's directory, and must not change the parts on a mount.
+func (g *Gateway) makeUploadDir(ctx context.Context, bucket eggs.InodeID, id string) (eggs.InodeID, error) {
+	o := owned(ctx, dirMode)
+	if personOf(ctx) != nil {
+		base := client.CreateOptions{Mode: 0o755, NoInherit: true}
+		if _, err := g.makeParent(ctx, bucket, place{dirs: []string{hidden}}, base); err != nil {
+			return 0, err
+		}
+		o = client.CreateOptions{Mode: 0o700, NoInherit: true}
+	}
+	return g.makeParent(ctx, bucket, place{dirs: []string{hidden, id}}, o)
+}
+
 // beginUpload makes the directory of an upload. Its attribute comes last: until then there is no upload.
 func (g *Gateway) beginUpload(
 	ctx context.Context, bucket eggs.InodeID, at place, id string, x map[string][]byte, what []byte,
@@ -161,7 +202,7 @@ func (g *Gateway) beginUpload(
 	var dir eggs.InodeID
 	var err error
 	for range uploadTries {
-		dir, err = g.makeParent(ctx, bucket, place{dirs: []string{hidden, id}}, owned(ctx, dirMode))
+		dir, err = g.makeUploadDir(ctx, bucket, id)
 		if !isGone(err) { // otherwise the last upload of the bucket ended just now
 			break
 		}

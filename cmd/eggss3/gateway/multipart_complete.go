@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -185,6 +186,9 @@ func (g *Gateway) publish(ctx context.Context, u *upload, p place, in *s3.Comple
 	if m.ToDir, err = g.makeParent(ctx, u.bucket, p, owned(ctx, dirMode)); err != nil {
 		return nil, err
 	}
+	if err := g.permitPut(ctx, m.ToDir, p.name); err != nil {
+		return nil, err
+	}
 	if guard.replaces != 0 {
 		err = g.replace(ctx, u, m, guard.replaces)
 	} else if err = g.c.Move(ctx, m); errors.Is(err, eggs.Exist) && value(in.IfNoneMatch) != "*" {
@@ -193,6 +197,7 @@ func (g *Gateway) publish(ctx context.Context, u *upload, p place, in *s3.Comple
 	if errors.Is(err, eggs.CrossDir) {
 		return g.copyIntoVolume(ctx, o.attr, &newObject{
 			bucket: *in.Bucket, at: p, conditions: Conditions{in.IfMatch, in.IfNoneMatch}, lock: m.ObjectLock,
+			mode: u.mode,
 		})
 	}
 	return o.attr, err
@@ -206,8 +211,8 @@ func (g *Gateway) mayReplace(
 	if err != nil {
 		return guard{}, err
 	}
-	if old.Target.IsDir() && !g.removeEmpty(ctx, dir, p.name) {
-		return guard{}, s3err.GetAPIError(s3err.ErrExistingObjectIsDirectory)
+	if err := g.makeWay(ctx, dir, p.name, old); err != nil {
+		return guard{}, err
 	}
 	return Conditions{in.IfMatch, in.IfNoneMatch}.check(old)
 }
@@ -275,7 +280,7 @@ func (g *Gateway) join(ctx context.Context, u *upload, at place, what *plan) (*c
 	if err != nil {
 		return nil, err
 	}
-	options, acls, err := g.optionsOfJoin(ctx, u.bucket, at)
+	options, acls, err := g.optionsOfJoin(ctx, u.bucket, at, *cmp.Or(u.mode, new(uint32(fileMode))))
 	if err != nil {
 		return nil, err
 	}

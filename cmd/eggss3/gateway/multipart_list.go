@@ -79,7 +79,7 @@ func (g *Gateway) ListMultipartUploads(ctx context.Context, in *s3.ListMultipart
 	return out, nil
 }
 
-// uploads returns all uploads of a bucket, by key and age.
+// uploads returns the uploads of a bucket that a request may see, by key and age.
 func (g *Gateway) uploads(ctx context.Context, bucket eggs.InodeID) (all []*upload, err error) {
 	base, err := g.c.Lookup(ctx, bucket, hidden)
 	var dirs []client.Entry
@@ -87,7 +87,7 @@ func (g *Gateway) uploads(ctx context.Context, bucket eggs.InodeID) (all []*uplo
 		dirs, err = g.c.Subdirectories(ctx, base.Target)
 	}
 	for i := range dirs {
-		if u := uploadOf(bucket, base.Target, &dirs[i]); u != nil {
+		if u := uploadOf(bucket, base.Target, &dirs[i]); u != nil && u.isOpenTo(ctx) {
 			all = append(all, u)
 		}
 	}

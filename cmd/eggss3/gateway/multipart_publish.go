@@ -30,7 +30,7 @@ type assembled struct {
 // staged returns the object of an upload if it has its temporary name, otherwise nil.
 func (g *Gateway) staged(ctx context.Context, u *upload, p place) (*assembled, error) {
 	p.name = stagedPrefix + u.id
-	dir, e, err := g.at(ctx, u.bucket, p)
+	dir, e, err := g.at(withoutPerson(ctx), u.bucket, p) // who has lost access since can still abort
 	if err != nil || e.Attr == nil {
 		return nil, err
 	}

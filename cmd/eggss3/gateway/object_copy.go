@@ -57,8 +57,10 @@ func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInpu
 	if err := markPrivate(ctx, o.xattrs); err != nil {
 		return out, err
 	}
-	if o.ownerOnly, err = g.isPrivateFile(ctx, source.Bucket, from); err != nil {
+	if copies, err := g.copiesMode(ctx, source.Bucket, o.bucket); err != nil {
 		return out, err
+	} else if copies && !from.ID.IsDir() {
+		o.mode = new(from.Mode & 0o777)
 	}
 	sum := checksumOf(from)
 	var a *client.Attr
@@ -172,6 +174,9 @@ func copiedXattrs(from *client.Attr, in *s3response.CopyObjectInput) (map[string
 
 // renew gives an object other attributes, one after the other. It counts as modified now.
 func (g *Gateway) renew(ctx context.Context, a *client.Attr, x map[string][]byte) (*client.Attr, error) {
+	if err := g.permit(ctx, 0, a, asSetfattr); err != nil {
+		return nil, err
+	}
 	x = maps.Clone(x)
 	for name := range a.Xattrs {
 		if fileattr.IsStamp(name) && valid(a, name) != "" {

@@ -127,7 +127,11 @@ func (g *Gateway) delete(ctx context.Context, k *keyVersions, in *s3.DeleteObjec
 		if in.IfMatch != nil || in.IfMatchSize != nil || in.IfMatchLastModifiedTime != nil {
 			return d, errConditionalVersion
 		}
-		marker, err := k.delete(ctx, id, g.Authorize(ctx, k.name, k.key, auth.DeleteObjectVersionAction))
+		denied := g.Authorize(ctx, k.name, k.key, auth.DeleteObjectVersionAction)
+		if set.owner == "" && personOf(ctx) != nil {
+			denied = errKeepsVersions
+		}
+		marker, err := k.delete(ctx, id, denied)
 		d.VersionId, d.DeleteMarker, d.dirs = &id, pointer(marker), p.dirs
 		return d, g.fail(err)
 	}
@@ -148,7 +152,7 @@ func (g *Gateway) delete(ctx context.Context, k *keyVersions, in *s3.DeleteObjec
 		}
 		id := ""
 		if d.dirs, k.all = p.dirs, nil; marks {
-			id, err = k.addMarker(ctx, set, p, e.Target)
+			id, err = k.addMarker(ctx, set, p, e)
 		} else {
 			err = g.remove(ctx, k.bucket, p, e)
 		}
@@ -175,7 +179,14 @@ func mayDelete(a *client.Attr, in *s3.DeleteObjectInput) error {
 // there is nothing.
 func (g *Gateway) remove(ctx context.Context, bucket eggs.InodeID, p place, e client.Entry) error {
 	dir, err := g.parent(ctx, bucket, p)
-	if err == nil && p.folder { // its ETag goes last, so that the client can repeat what fails on the way
+	if err == nil {
+		err = g.permit(ctx, dir, e.Attr, asRm)
+	}
+	if err == nil && p.folder && g.permit(ctx, 0, e.Attr, asSetfattr) != nil { // then only as rmdir(1) can
+		if err = g.c.Rmdir(ctx, dir, p.name); errors.Is(err, eggs.NotEmpty) {
+			return errPermission
+		}
+	} else if err == nil && p.folder { // its ETag goes last, so that the client can repeat what fails on the way
 		err = g.replaceXattrs(ctx, e.Attr, map[string][]byte{etagAttr: e.Attr.Xattrs[etagAttr]}, true)
 		if err == nil {
 			err = g.c.RemoveXattr(ctx, e.Target, etagAttr)

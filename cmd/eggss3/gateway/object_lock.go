@@ -277,7 +277,10 @@ func (l ObjectLocks) change(
 	if err := l.enabled(ctx, name); err != nil {
 		return err
 	}
-	_, id, err := l.g.find(ctx, name, key, id)
+	found, id, err := l.g.find(ctx, name, key, id)
+	if err == nil {
+		err = l.g.permit(ctx, 0, found.Attr, asChmod)
+	}
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -53,7 +54,7 @@ type newObject struct {
 
 	replacesLink bool         // its conditions were checked against a hard link
 	restricted   *client.Attr // the file that it replaces, if it keeps that one's permissions
-	ownerOnly    bool         // it is the copy of a private file
+	mode         *uint32      // of the source of a copy, if it gets that
 }
 
 // restoration is a copy that takes the place of an earlier version.
@@ -184,8 +185,8 @@ func (g *Gateway) write(ctx context.Context, o *newObject, from io.Reader) (*cli
 	if err != nil {
 		return nil, err
 	}
-	if old.Target.IsDir() && !g.removeEmpty(ctx, dir, o.at.name) {
-		return nil, s3err.GetAPIError(s3err.ErrExistingObjectIsDirectory)
+	if err := g.makeWay(ctx, dir, o.at.name, old); err != nil {
+		return nil, err
 	}
 	keeps, err := g.keepsPermissions(ctx, bucket, o.at, old.Attr)
 	if err != nil {
@@ -199,6 +200,9 @@ func (g *Gateway) write(ctx context.Context, o *newObject, from io.Reader) (*cli
 		return nil, err
 	}
 	parent, err := g.makeParent(ctx, bucket, o.at, owned(ctx, dirMode))
+	if err == nil && parent != dir {
+		err = g.permitPut(ctx, parent, o.at.name)
+	}
 	if err == nil {
 		var a *client.Attr
 		if a, err = g.writeIn(ctx, parent, o, from, options); err == nil {
@@ -211,6 +215,33 @@ func (g *Gateway) write(ctx context.Context, o *newObject, from io.Reader) (*cli
 	return nil, err
 }
 
+// makeWay checks that an object may take the place of what Gateway.at has found, and removes an empty directory there.
+func (g *Gateway) makeWay(ctx context.Context, dir eggs.InodeID, name string, old client.Entry) error {
+	if dir == 0 {
+		return nil
+	}
+	if personOf(ctx) != nil { // Gateway.at has checked the directories
+		a, err := g.c.Stat(ctx, dir)
+		inDir := func(p *Person, _, file *client.Attr) bool { return asCp(p, &a, file) }
+		if err := cmp.Or(err, g.permit(ctx, 0, old.Attr, inDir)); err != nil {
+			return err
+		}
+	}
+	if old.Target.IsDir() && !g.removeEmpty(ctx, dir, name) {
+		return s3err.GetAPIError(s3err.ErrExistingObjectIsDirectory)
+	}
+	return nil
+}
+
+// permitPut is permit for what has a name in a directory now.
+func (g *Gateway) permitPut(ctx context.Context, dir eggs.InodeID, name string) error {
+	if personOf(ctx) == nil {
+		return nil
+	}
+	e, err := g.c.Lookup(ctx, dir, name)
+	return cmp.Or(unlessGone(err), g.permit(ctx, dir, e.Attr, asCp))
+}
+
 // options checks the conditions of a put as far as they are known now, and returns how the file is made so that they
 // hold when it appears. It returns an S3 error.
 func (o *newObject) options(ctx context.Context, old client.Entry) (client.CreateOptions, error) {
@@ -220,8 +251,8 @@ func (o *newObject) options(ctx context.Context, old client.Entry) (client.Creat
 	options.ObjectLock, o.replacesLink = o.lock, guard.replaces != 0 && old.Anchor != 0
 	if o.restricted != nil {
 		options = ownedAs(options, o.restricted)
-	} else if o.ownerOnly {
-		options.Mode = 0o600
+	} else if o.mode != nil {
+		options.Mode = *o.mode
 	}
 	if r := o.restores; r != nil {
 		options.Mode, options.UID, options.GID, options.Mtime = r.of.Mode, r.of.UID, r.of.GID, r.of.Mtime

@@ -28,6 +28,9 @@ func (t ObjectTags) Get(ctx context.Context, bucket, key, version string) (map[s
 // Put replaces the tags of an object.
 func (t ObjectTags) Put(ctx context.Context, bucket, key, version string, tags map[string]string) (string, error) {
 	e, id, err := t.g.find(ctx, bucket, key, version)
+	if err == nil {
+		err = t.g.permitChange(ctx, e.Attr, version)
+	}
 	if err != nil {
 		return "", err
 	}

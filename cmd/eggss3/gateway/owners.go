@@ -2,30 +2,19 @@ package gateway
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/auth"
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggss3/users"
 	"eggsfs/eggs"
 )
-
-// ofUsersSuffix is lifecycleSuffix for an empty file, which says that a bucket's directory belonged to a user or a
-// group before the account got it.
-const ofUsersSuffix = ".of-users"
-
-// isOfUsers reports whether a bucket has that file.
-func (g *Gateway) isOfUsers(ctx context.Context, bucket eggs.InodeID) (bool, error) {
-	dir, err := g.settingsDir(ctx)
-	if err == nil {
-		_, err = g.settingsFile(ctx, dir, bucket.String()+ofUsersSuffix)
-	}
-	return err == nil, unlessGone(err)
-}
 
 // user returns the stored account of an access key. It is the zero value for a request without a signature.
 func (g *Gateway) user(ctx context.Context, access string) (users.User, error) {
@@ -78,7 +67,11 @@ func (g *Gateway) GiveBucket(ctx context.Context, name, access string) (t Transf
 			return t, g.fail(err)
 		}
 	}
-	return t, g.fail(g.changeSettings(ctx, bucket, func(s *settings) { s.ACL, s.Policy = privateACL(access), "" }))
+	err = g.changeSettings(ctx, bucket, func(s *settings) { s.ACL, s.Policy = privateACL(access), "" })
+	if err != nil {
+		return t, g.fail(err)
+	}
+	return t, g.fail(dropSettingsFile(ctx, g, bucket.String()+userLeftSuffix))
 }
 
 // transferTo decides who owns the directory of a bucket that an account gets.
@@ -94,92 +87,78 @@ func transferTo(to *users.User, dir *client.Attr, ofUsers bool) Transfer {
 	return t
 }
 
-// ActingIn returns an account as it acts in a bucket that it owns. Without a uid of its own, it acts as the user whose
-// directory that is. It returns an S3 error.
-func (g *Gateway) ActingIn(ctx context.Context, name string, a auth.Account) (auth.Account, error) {
-	u, err := g.user(ctx, a.Access)
-	if err != nil || u.HasUID() {
-		return a, g.fail(err)
-	}
+// DisownBucket removes the owner, the ACL and the policy of a bucket. It returns who has lost access by that.
+func (g *Gateway) DisownBucket(ctx context.Context, name string) (losers []string, err error) {
 	bucket, err := g.bucket(ctx, name)
 	if err != nil {
-		return a, err
+		return nil, err
 	}
-	dir, err := g.c.Stat(ctx, bucket)
-	if err == nil && dir.UID != 0 && dir.UID != u.UID {
-		a.UserID, a.GroupID = int(dir.UID), int(dir.GID)
+	switch hasRules, err := g.hasSettingsFile(ctx, bucket, lifecycleSuffix); {
+	case err != nil:
+		return nil, g.fail(err)
+	case hasRules:
+		return nil, fmt.Errorf("remove the owner of bucket %s: its lifecycle rules would then delete the files of all "+
+			"users; delete the rules first: %w", name, eggs.Conflict)
 	}
-	return a, g.fail(err)
-}
-
-func isOwnerOnly(a *client.Attr) bool { return a != nil && a.Mode&0o077 == 0 }
-
-// isPrivateFile reports whether a file of a bucket is one that checkOwnerOnly protects by its own mode. It returns an
-// S3 error.
-func (g *Gateway) isPrivateFile(ctx context.Context, name string, file *client.Attr) (bool, error) {
-	if !isOwnerOnly(file) {
-		return false, nil
-	}
-	bucket, err := g.bucket(ctx, name)
+	var keys []string
+	err = g.changeSettings(ctx, bucket, func(s *settings) { keys, s.ACL, s.Policy = s.keys(), nil, "" })
 	if err != nil {
-		return false, err
+		return nil, g.fail(err)
 	}
-	ofUsers, err := g.isOfUsers(ctx, bucket)
-	return ofUsers, g.fail(err)
-}
-
-// checkOwnerOnly refuses to read a file in a user's or team's directory that only another user can read on a mount,
-// because it or a directory of its key has no rights for group and others. file may be nil. For an old version, all
-// directories count that have had those names. It returns an S3 error.
-func (g *Gateway) checkOwnerOnly(ctx context.Context, name, key string, file *client.Attr, isOld bool) error {
-	bucket, err := g.bucket(ctx, name)
-	if err != nil {
-		return err
-	}
-	if ofUsers, err := g.isOfUsers(ctx, bucket); !ofUsers {
-		return g.fail(err)
-	}
-	u, err := g.user(ctx, accountOf(ctx).Access)
-	isSigned := u.Access != ""
-	if err != nil || isSigned && (u.Admin || !u.HasUID() || u.UID == 0) {
-		return g.fail(err)
-	}
-	p, _ := placeOf(key) // the object has been found
-	attrs, err := g.c.directoriesOf(ctx, bucket, p, isOld)
-	excludes := func(a *client.Attr) bool { return isOwnerOnly(a) && (!isSigned || a.UID != u.UID) }
-	if err == nil && slices.ContainsFunc(append(attrs, file), excludes) {
-		return accessDenied("Only its owner may read this file, by its mode or that of a directory above it.")
-	}
-	return g.fail(err)
-}
-
-// directoriesOf returns the directories between a bucket and a place. With past, it includes all former ones.
-func (c cluster) directoriesOf(ctx context.Context, bucket eggs.InodeID, p place, past bool) (
-	all []*client.Attr, _ error,
-) {
-	parents := []eggs.InodeID{bucket}
-	for _, name := range p.dirs {
-		var next []eggs.InodeID
-		add := func(a *client.Attr) {
-			if a != nil && a.ID.IsDir() && !slices.Contains(next, a.ID) {
-				all, next = append(all, a), append(next, a.ID)
-			}
+	for _, key := range keys {
+		if u, _ := g.user(ctx, key); key == everyone { // the change is made, so an error only shortens the list
+			losers = append(losers, "unsigned requests and all accounts without a user")
+		} else if u.Access != "" && u.Login == "" && !u.Admin {
+			losers = append(losers, key)
 		}
-		for _, parent := range parents {
-			var versions []client.Version
-			e, err := c.Lookup(ctx, parent, name)
-			if past && unlessGone(err) == nil {
-				versions, err = c.AllVersions(ctx, parent, strings.Clone(name))
-			}
-			if unlessGone(err) != nil {
-				return nil, err
-			}
-			add(e.Attr)
-			for _, v := range versions {
-				add(v.Attr)
-			}
-		}
-		parents = next
 	}
-	return all, nil
+	return losers, nil
+}
+
+// everyone is the principal of a policy, and here also the grantee of an ACL, that stands for all requests.
+const everyone = "*"
+
+// keys returns the owner, and the access keys in the ACL and the policy.
+func (s *settings) keys() []string {
+	all := map[string]bool{s.owner: true}
+	list, _ := auth.ParseACL(s.ACL) // readSettings has checked it
+	for _, g := range list.Grantees {
+		if g.Type == types.TypeGroup {
+			g.Access = everyone
+		}
+		all[g.Access] = true
+	}
+	var policy auth.BucketPolicy
+	_ = json.Unmarshal([]byte(s.Policy), &policy) // it was checked when it was put, and may be empty
+	for _, statement := range policy.Statement {
+		for key := range statement.Principals {
+			all[key] = true
+		}
+	}
+	delete(all, "")
+	return slices.Sorted(maps.Keys(all))
+}
+
+// RemoveAccount removes an account, even if the settings of a bucket can't be read. It returns the buckets that its key
+// owns, and the others that name it. Kind NotExist.
+func (g *Gateway) RemoveAccount(ctx context.Context, access string) (owned, granted []string, _ error) {
+	u, _ := g.users.Get(ctx, access) // a damaged account can be removed too
+	all, failed := g.buckets(ctx, "")
+	for _, b := range all {
+		if b.owner == access {
+			if owned = append(owned, b.Name); u.Login != "" {
+				failed = errors.Join(failed, writeSettingsFile(ctx, g, b.Target.String()+userLeftSuffix, nil, nil))
+			}
+		} else if slices.Contains(b.keys(), access) {
+			granted = append(granted, b.Name)
+		}
+	}
+	if err := g.users.Remove(ctx, access); err != nil {
+		return nil, nil, err
+	}
+	if failed != nil && u.Login != "" { // for any other account, the names are only a hint
+		return owned, granted, fmt.Errorf("the account %s is removed, but the policies and lifecycle rules of its "+
+			"buckets may now ignore the permissions of files: %w", access, failed)
+	}
+	return owned, granted, nil
 }

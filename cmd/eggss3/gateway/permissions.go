@@ -42,27 +42,6 @@ func (c cluster) isAsCreated(ctx context.Context, parent eggs.InodeID, dir *clie
 	return err == nil && dir.GID == p.GID && dir.Mode == p.Mode && maps.EqualFunc(posixACLs(dir), p.ACLs, bytes.Equal)
 }
 
-// keepsPermissions reports whether a put keeps the owner and permissions of the file that it replaces, as cp does. In
-// the directories of users it does, unless the file is root's and public. Elsewhere it does if not everyone can read
-// the file, but one with an ACL follows the default ACL, unless that gives its mode a further read bit.
-func (g *Gateway) keepsPermissions(
-	ctx context.Context, bucket eggs.InodeID, at place, old *client.Attr,
-) (bool, error) {
-	const othersRead = 0o044
-	if old == nil || old.ID.Kind() != eggs.KindFile {
-		return false, nil
-	}
-	isPublic := old.Mode&othersRead == othersRead
-	switch ofUsers, err := g.isOfUsers(ctx, bucket); {
-	case ofUsers || err != nil:
-		return !isPublic || old.UID != 0, err
-	case isPublic, old.Xattrs[client.AccessACL] == nil:
-		return !isPublic, nil
-	}
-	p, err := g.c.inheritedAt(ctx, bucket, at)
-	return len(p.ACLs) == 0 || p.Mode&^old.Mode&othersRead != 0, err
-}
-
 // ownedAs returns options with the owner and mode of a file that is replaced.
 func ownedAs(o client.CreateOptions, old *client.Attr) client.CreateOptions {
 	o.Mode, o.UID, o.GID, o.Umask, o.NoInherit = old.Mode&0o777, old.UID, old.GID, 0, true
@@ -71,7 +50,9 @@ func ownedAs(o client.CreateOptions, old *client.Attr) client.CreateOptions {
 
 // inheritedAt returns the permissions of a new object at a place. The missing directories of its key would pass on the
 // group and the default ACL of the last one that exists.
-func (c cluster) inheritedAt(ctx context.Context, bucket eggs.InodeID, at place) (client.Permissions, error) {
+func (c cluster) inheritedAt(ctx context.Context, bucket eggs.InodeID, at place, mode uint32) (
+	client.Permissions, error,
+) {
 	dir := bucket
 	for _, name := range at.dirs {
 		e, err := c.Lookup(ctx, dir, name)
@@ -83,11 +64,11 @@ func (c cluster) inheritedAt(ctx context.Context, bucket eggs.InodeID, at place)
 		}
 		dir = e.Target
 	}
-	return c.Inherited(ctx, dir, owned(ctx, fileMode), false)
+	return c.Inherited(ctx, dir, owned(ctx, mode), false)
 }
 
 // optionsOfJoin returns the options and the ACLs of an object that is assembled for a place now.
-func (g *Gateway) optionsOfJoin(ctx context.Context, bucket eggs.InodeID, at place) (
+func (g *Gateway) optionsOfJoin(ctx context.Context, bucket eggs.InodeID, at place, mode uint32) (
 	o client.CreateOptions, acls map[string][]byte, err error,
 ) {
 	_, old, err := g.at(ctx, bucket, at)
@@ -101,7 +82,7 @@ func (g *Gateway) optionsOfJoin(ctx context.Context, bucket eggs.InodeID, at pla
 	if o = ofUpload(ctx); keeps {
 		return ownedAs(o, old.Attr), posixACLs(old.Attr), nil
 	}
-	p, err := g.c.inheritedAt(ctx, bucket, at)
+	p, err := g.c.inheritedAt(ctx, bucket, at, mode)
 	o.Mode, o.GID, o.Umask = p.Mode, p.GID, 0
 	return o, p.ACLs, err
 }

@@ -41,7 +41,8 @@ func findReadable(ctx context.Context, g *Gateway, bucket, key, version string) 
 	if err != nil {
 		return e, id, err
 	}
-	if err := g.checkOwnerOnly(ctx, bucket, key, e.Attr, version != ""); err != nil {
+	err = cmp.Or(g.permit(ctx, 0, e.Attr, asCat), g.checkOwnerOnly(ctx, bucket, key, e.Attr, version != ""))
+	if err != nil {
 		return client.Entry{}, "", err
 	}
 	if writer, private := e.Attr.Xattrs[privateAttr]; private {
@@ -55,6 +56,9 @@ func findReadable(ctx context.Context, g *Gateway, bucket, key, version string) 
 // MakePrivate serves PutObjectAcl with a private ACL. It returns an S3 error.
 func (g *Gateway) MakePrivate(ctx context.Context, bucket, key, version string) error {
 	e, _, err := findReadable(ctx, g, bucket, key, version)
+	if err == nil {
+		err = g.permitChange(ctx, e.Attr, version)
+	}
 	if err != nil {
 		return err
 	}

@@ -90,6 +90,15 @@ func (g *Gateway) settingsFile(ctx context.Context, dir eggs.InodeID, name strin
 	return e, err
 }
 
+// hasSettingsFile reports whether a bucket has the file with a suffix.
+func (g *Gateway) hasSettingsFile(ctx context.Context, bucket eggs.InodeID, suffix string) (bool, error) {
+	dir, err := g.settingsDir(ctx)
+	if err == nil {
+		_, err = g.settingsFile(ctx, dir, bucket.String()+suffix)
+	}
+	return err == nil, unlessGone(err)
+}
+
 // settings returns what is set for a bucket, to be read only, and the file that says so; 0: there is none.
 func (g *Gateway) settings(ctx context.Context, bucket eggs.InodeID) (*settings, eggs.InodeID, error) {
 	dir, err := g.settingsDir(ctx)
@@ -205,7 +214,7 @@ func (g *Gateway) writeSettings(ctx context.Context, dir, bucket eggs.InodeID, s
 // dropSettings removes the settings of a bucket that is gone.
 func (g *Gateway) dropSettings(ctx context.Context, bucket eggs.InodeID) error {
 	var err error
-	for _, suffix := range []string{"", lifecycleSuffix, lockSuffix, ofUsersSuffix} {
+	for _, suffix := range []string{"", lifecycleSuffix, lockSuffix, ofUsersSuffix, userLeftSuffix} {
 		err = errors.Join(err, dropSettingsFile(ctx, g, bucket.String()+suffix))
 	}
 	return err

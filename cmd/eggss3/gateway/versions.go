@@ -235,7 +235,9 @@ func (g *Gateway) version(ctx context.Context, bucket eggs.InodeID, key, id stri
 			return client.Entry{}, err
 		}
 	}
-	if e, err := g.current(ctx, bucket, key); err == nil && e.Origin == 0 {
+	if e, err := g.current(ctx, bucket, key); isDenial(err) {
+		return e, err
+	} else if err == nil && e.Origin == 0 {
 		if now, err := g.idOf(ctx, s, e); err == nil && now == id {
 			return e, nil
 		}
@@ -251,7 +253,7 @@ func (g *Gateway) version(ctx context.Context, bucket eggs.InodeID, key, id stri
 	case all[i].deleted():
 		return client.Entry{}, s3err.GetAPIError(s3err.ErrMethodNotAllowed)
 	}
-	return all[i].content(), nil
+	return all[i].content(), g.fail(g.permitVersion(ctx, &all[i]))
 }
 
 // versionID returns the id of what a key leads to now, as answers name it. It is empty for a bucket in which versioning

@@ -112,7 +112,7 @@ func (k *keyVersions) delete(ctx context.Context, id string, denied error) (mark
 		if marker = k.all[i].deleted(); denied != nil && !p.folder && (!marker || len(k.all[i].older) > 0) {
 			return denied
 		}
-		if err := k.checkNotRetained(ctx, &k.all[i]); err != nil {
+		if err := cmp.Or(k.permitPurge(ctx, i), k.checkNotRetained(ctx, &k.all[i])); err != nil {
 			return err
 		}
 		unguarded = unguarded || k.all[0].Time != 0 && k.spansDirs()
@@ -136,6 +136,19 @@ func (k *keyVersions) delete(ctx context.Context, id string, denied error) (mark
 		defer func() { k.all = nil }()
 		return k.deleteLatest(ctx, p)
 	})
+}
+
+// permitPurge is Gateway.permit for deleting a version. The person must be able to read the one that would return.
+func (k *keyVersions) permitPurge(ctx context.Context, i int) error {
+	v := &k.all[i]
+	dir := v.Dir
+	if i == 0 && len(k.all) > 1 {
+		if err := k.g.permitVersion(ctx, &k.all[1]); err != nil {
+			return err
+		}
+		dir = cmp.Or(dir, k.all[1].Dir) // a marker may have no edge
+	}
+	return k.g.permit(ctx, cmp.Or(dir, k.bucket), v.Attr, asPurge)
 }
 
 // checkNotRetained fails if a named snapshot prevents the deletion of a version. That may take several steps, and the
@@ -251,6 +264,9 @@ func (k *keyVersions) deleteLatest(ctx context.Context, p place) error {
 		}
 	}
 	dir, err := k.g.makeParent(ctx, k.bucket, p, k.dirs)
+	if err == nil {
+		err = k.g.permit(ctx, dir, v.Attr, asRm)
+	}
 	if err != nil {
 		return err
 	}
@@ -348,9 +364,10 @@ func (k *keyVersions) lastUse(ctx context.Context, dir eggs.InodeID, p place) (e
 	return newest[0].Time, err
 }
 
-// addMarker deletes the object that has the key now, or nothing with file 0, and returns the id of the delete marker.
-// That is empty where a key can't have one.
-func (k *keyVersions) addMarker(ctx context.Context, s *settings, p place, file eggs.InodeID) (string, error) {
+// addMarker deletes the object that has the key now, or nothing with the zero entry, and returns the id of the delete
+// marker. That is empty where a key can't have one.
+func (k *keyVersions) addMarker(ctx context.Context, s *settings, p place, now client.Entry) (string, error) {
+	file := now.Target
 	if file == 0 && k.g.c.CheckObjectLocks(ctx) != nil { // then the marker that is there has to do
 		if err := k.read(ctx); err != nil || len(k.all) == 0 || !k.all[0].deleted() {
 			return "", err
@@ -358,6 +375,9 @@ func (k *keyVersions) addMarker(ctx context.Context, s *settings, p place, file 
 		return k.all[0].id, nil
 	}
 	dir, err := k.g.makeParent(ctx, k.bucket, p, k.dirs)
+	if err == nil {
+		err = k.g.permit(ctx, dir, now.Attr, asRm)
+	}
 	if errors.Is(err, eggs.NotDir) {
 		return "", nil
 	} else if err != nil {

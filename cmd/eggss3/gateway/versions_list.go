@@ -66,7 +66,7 @@ func (g *Gateway) listVersions(ctx context.Context, bucket eggs.InodeID, q query
 		cut := strings.LastIndexByte(strings.TrimSuffix(begun, "/"), '/') + 1
 		q.after = begun[:cut] + before(begun[cut:])
 	}
-	c, err := openAt(ctx, t, bucket, q.prefix, q.after, min(q.most+1, listPage))
+	c, err := g.openFor(ctx, t, bucket, q)
 	if err != nil {
 		return nil, err
 	}

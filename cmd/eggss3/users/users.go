@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"path"
 	"regexp"
@@ -22,7 +23,8 @@ import (
 const (
 	minSecret = 8       // characters: fewer can be guessed
 	maxSecret = 128     // characters: more than any program makes
-	maxFile   = 4 << 10 // bytes: an account has less than 1 KiB
+	maxFile   = 4 << 10 // bytes: an account has less than 1 KiB, and its groups
+	maxGroups = 256     // they fit in that
 )
 
 // User is an account. What its requests make belongs to UID and GID.
@@ -35,6 +37,10 @@ type User struct {
 	GID    uint32 `json:"gid"`
 	// UIDGiven says whether UID was chosen, and is not just that of whoever added the account. It is nil up to 0.6.
 	UIDGiven *bool `json:"uid_given,omitempty"`
+	// Login is the user whose permissions on a mount apply to the account. Without it, the account ignores them.
+	Login string `json:"user,omitempty"`
+	// Groups, if not nil, are that user's, so that no machine is asked.
+	Groups []uint32 `json:"groups,omitzero"`
 	// FixedBuckets bars it from creating and removing buckets, and from enabling object lock.
 	FixedBuckets bool `json:"fixed_buckets,omitempty"`
 }
@@ -61,6 +67,8 @@ func (u *User) Check() error {
 			"begins with a letter or digit, and not with ASIA: "+u.Access)
 	case len(u.Secret) < minSecret || len(u.Secret) > maxSecret:
 		return eggs.E("users", eggs.Invalid, "a secret has 8 to 128 characters")
+	case len(u.Groups) > maxGroups:
+		return eggs.E("users", eggs.Invalid, fmt.Sprintf("an account stores at most %d groups", maxGroups))
 	}
 	return nil
 }
@@ -72,6 +80,8 @@ type Store struct {
 
 	mu   sync.Mutex
 	read map[string]account // by access key
+
+	logins sync.Map // of *login, by name
 }
 
 // account is a file that was read. Its content stays the same as long as the id does.
