@@ -60,6 +60,7 @@ func TestBudgetIsShown(t *testing.T) {
 
 	dir := s.attr("/h/a/d").ID
 	s.putAndRemove(dir, "early", 1)
+	s.omits("undelete -n /h/a/d/early", "complete")
 	since := s.markErased("/h")
 	s.putAndRemove(dir, "late", 1)
 	for _, command := range []string{"df", "policy get", "snapshots"} {
@@ -67,9 +68,10 @@ func TestBudgetIsShown(t *testing.T) {
 		s.run(exitOK, command+" /h/a/d -o json", `"complete_since": "`, `_bytes": 1048576`)
 	}
 	warning := "the history is complete only since " + since
-	s.omits("undelete -n /h/a/d/early", "complete")
-	s.run(exitNotFound, "undelete -q /h/a/d/none/f", warning)
-	s.run(exitNotFound, "undelete -o json /h/a/d/none/f", warning)
+	s.omits("undelete -n /h/a/d/late", "complete")
+	s.run(exitOK, "undelete -n -q /h/a/d/early", warning)
+	s.run(exitOK, "undelete -n -o json /h/a/d/early", warning)
+	s.run(exitNotFound, "undelete /h/a/d/none/f", warning)
 	s.run(exitNotFound, "undelete --at 2001-01-01T00:00:00Z /h/a/d/late", warning)
 
 	s.run(exitOK, "volume make /h/v history=2MiB")
@@ -80,7 +82,7 @@ func TestBudgetIsShown(t *testing.T) {
 	s.run(exitOK, "df /h", "the budget of /h was removed; complete since "+since)
 	since = s.markErased("/h/a")
 	s.run(exitOK, "rm -r /h/a")
-	s.run(exitNotFound, "undelete -n /h/a/d/none", "the history is complete only since "+since)
+	s.run(exitOK, "undelete -n /h/a/d/late", "the history is complete only since "+since)
 	s.run(exitOK, "snapshots /h/a/d", "below /h/a; complete since "+since)
 }
 
@@ -115,7 +117,7 @@ func TestErasedFileIsNamed(t *testing.T) {
 	if got, err := os.ReadDir(local + "/d"); err != nil || len(got) != 1 || got[0].Name() != "note" {
 		t.Errorf("get has copied %v: %v", got, err)
 	}
-	s.run(exitOK, "fsck")
+	memcluster.Check(t, s.c)
 }
 
 // TestSnapshotsOfDirectory: it once said that nothing was deleted in a tree of which it had read only the top.
