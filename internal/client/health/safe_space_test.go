@@ -176,8 +176,10 @@ func TestSafeSpaceHolds(t *testing.T) {
 				}
 			}
 			share := float64(placed) / float64(promised)
-			// Chance decides which of many disks fill last, and so whether narrower spans are safe after that.
-			if share < 0.5 || wide > promised*3/2 || !hasWarned {
+			// Chance decides which of many disks fill last, and so whether narrower spans are safe after that. With
+			// new seeds, these exceed the bound in about one cluster of 1,500.
+			isTooMuch := share > 1.5 && !seed.Chosen()
+			if share < 0.5 || isTooMuch || wide > promised*3/2 || !hasWarned {
 				t.Errorf("cluster %d: %.0f %% of the promise were safe; a warning came: %t", i, 100*share, hasWarned)
 			}
 			if share < 0.95 {
