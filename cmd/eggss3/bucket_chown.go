@@ -59,7 +59,9 @@ func giveBucket(ctx context.Context, g *gateway.Gateway, bucket, access string) 
 		return noAccount(access, err)
 	}
 	t, err := g.GiveBucket(ctx, bucket, access)
-	if err == nil && (t.FromUID != 0 && t.FromUID != t.UID || t.FromGID != 0 && t.FromGID != t.GID) {
+	losesUser := t.FromUID != 0 && t.FromUID != t.UID
+	losesGroup := t.FromGID != 0 && t.FromGID != t.GID
+	if err == nil && (losesUser || losesGroup) {
 		fmt.Fprintf(display.Stderr, "the directory %s belongs to %d:%d now, and no longer to %d:%d\n", bucket,
 			t.UID, t.GID, t.FromUID, t.FromGID)
 	}

@@ -13,16 +13,9 @@ import (
 // maxDeletes is the number of keys in one DeleteObjects, as in S3.
 const maxDeletes = 1000
 
-// checkDeletes refuses a DeleteObjects with too many keys, or with an element that versitygw would ignore, which may be
-// a condition.
+// checkDeletes refuses a DeleteObjects with too many keys.
 func checkDeletes(ctx fiber.Ctx, o *operation) error {
-	var request struct {
-		Object []struct {
-			Key, ETag, Size, LastModifiedTime struct{}
-			VersionID                         struct{}   `xml:"VersionId"`
-			Unknown                           []xml.Name `xml:",any"`
-		}
-	}
+	var request struct{ Object []struct{} }
 	if o.name != "DeleteObjects" || xml.Unmarshal(ctx.BodyRaw(), &request) != nil {
 		return nil
 	}
@@ -30,11 +23,6 @@ func checkDeletes(ctx fiber.Ctx, o *operation) error {
 		return s3err.APIError{
 			Code: "MalformedXML", HTTPStatusCode: http.StatusBadRequest,
 			Description: fmt.Sprintf("One request can delete %d keys at most.", maxDeletes),
-		}
-	}
-	for _, object := range request.Object {
-		if len(object.Unknown) > 0 {
-			return notImplemented("the element %s in an object to delete", object.Unknown[0].Local)
 		}
 	}
 	return nil

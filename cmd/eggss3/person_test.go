@@ -35,7 +35,9 @@ func TestNeedsComplete(t *testing.T) {
 	unused := maps.Clone(needs)
 	for _, o := range served() {
 		isSetting := o.of == oneBucket && o.name == settingsOf && o.method != "GET"
-		if n := needs[o.key()]; n == 0 || isSetting && n != manages {
+		n := needs[o.key()]
+		isTooLow := isSetting && n != manages
+		if n == 0 || isTooLow {
 			t.Errorf("%s has the need %d", o.key(), n)
 		}
 		delete(unused, o.key())

@@ -57,7 +57,10 @@ var stringOperator = regexp.MustCompile(`^(?:For\w+:)?String(Not)?(Equals|Like)`
 func (s prefixStatement) settleEmptyPrefix() (fails bool) {
 	for operator, keys := range s.Condition {
 		parts := stringOperator.FindStringSubmatch(operator)
-		matchesEmpty := func(v string) bool { return v == "" || parts[2] == "Like" && strings.Trim(v, "*") == "" }
+		matchesEmpty := func(v string) bool {
+			isWildcard := parts[2] == "Like" && strings.Trim(v, "*") == ""
+			return v == "" || isWildcard
+		}
 		for key, value := range keys {
 			comparesPrefix := parts != nil && strings.EqualFold(key, "s3:prefix")
 			if comparesPrefix && slices.ContainsFunc(gateway.ConditionTexts(value), matchesEmpty) {

@@ -142,6 +142,7 @@ Without --uid, those in a user's directory that it owns as a bucket belong to th
 // setIDs completes an account that has a user.
 func setIDs(u *users.User, flags *pflag.FlagSet, groups []uint) error {
 	hasUID, hasGID, hasGroups := flags.Changed("uid"), flags.Changed("gid"), flags.Changed("groups")
+	lacksGroups := hasUID && !hasGroups
 	switch {
 	case !flags.Changed("user") && !hasGroups:
 		return nil
@@ -149,7 +150,7 @@ func setIDs(u *users.User, flags *pflag.FlagSet, groups []uint) error {
 		return usageError{errors.New("--user needs a login name, and --groups needs --user")}
 	case u.Admin:
 		return usageError{errors.New("--admin ignores the permissions of files, so it can't have --user")}
-	case hasUID != hasGID || hasUID && !hasGroups:
+	case hasUID != hasGID || lacksGroups:
 		return usageError{errors.New("with --user, give --uid and --gid only together, and with --groups")}
 	case slices.ContainsFunc(groups, func(gid uint) bool { return gid > math.MaxUint32 }):
 		return usageError{errors.New("--groups: a group id has 32 bits")}

@@ -157,7 +157,8 @@ func (x *trial) allows(o *judgedOperation, side string, call func() error) bool 
 	err := call()
 	isDenied := errors.Is(err, fs.ErrPermission) || minio.ToErrorResponse(err).StatusCode == 403
 	isChanged := o.changes && x.isChanged()
-	if err != nil && !isDenied || o.changes && isChanged == isDenied {
+	hasFailed, hasWrongEffect := err != nil && !isDenied, o.changes && isChanged == isDenied
+	if hasFailed || hasWrongEffect {
 		x.Fatalf("%s %s: %v; changed: %t; with %v", o.name, side, err, isChanged, x.now)
 	}
 	if isChanged {

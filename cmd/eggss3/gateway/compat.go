@@ -37,7 +37,8 @@ func (g *Gateway) protectUsers(ctx context.Context, name string) error {
 		return g.fail(err)
 	}
 	dir, err := g.c.Stat(ctx, bucket)
-	if err != nil || dir.UID == 0 && dir.GID == 0 {
+	isRoots := dir.UID == 0 && dir.GID == 0
+	if err != nil || isRoots {
 		return g.fail(err)
 	}
 	accounts, err := g.users.List(ctx)
@@ -110,7 +111,11 @@ func (g *Gateway) keepsPermissions(
 // isPrivateFrom reports whether an inode gives no rights to a user, whatever his groups. uid is nil for an unsigned
 // request.
 func isPrivateFrom(a *client.Attr, uid *uint32) bool {
-	if a == nil || a.Mode&0o7 != 0 || uid != nil && *uid == a.UID {
+	if a == nil {
+		return false
+	}
+	isOwner := uid != nil && *uid == a.UID
+	if isOwner || a.Mode&0o7 != 0 {
 		return false
 	}
 	mask, list := a.Mode>>3&0o7, acl.Of(a.Xattrs, acl.Access)
@@ -139,7 +144,8 @@ func (g *Gateway) checkOwnerOnly(ctx context.Context, name, key string, file *cl
 	}
 	u, err := g.user(ctx, accountOf(ctx).Access)
 	isSigned := u.Access != ""
-	if err != nil || isSigned && (u.Admin || !u.HasUID() || u.UID == 0) {
+	isExempt := isSigned && (u.Admin || !u.HasUID() || u.UID == 0)
+	if err != nil || isExempt {
 		return g.fail(err)
 	}
 	p, _ := placeOf(key) // the object has been found

@@ -55,7 +55,8 @@ type upload struct {
 // isOpenTo reports whether a request may see and use an upload. A person has only his own, and none into
 // which he could have moved the files of others on a mount.
 func (u *upload) isOpenTo(ctx context.Context) bool {
-	return personOf(ctx) == nil || u.isRoots && u.initiator == accountOf(ctx).Access
+	isOwn := u.isRoots && u.initiator == accountOf(ctx).Access
+	return personOf(ctx) == nil || isOwn
 }
 
 // isUploadID reports whether a name can be that of an upload. A bucket's .eggss3 may contain other things: if the

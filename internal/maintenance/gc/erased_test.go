@@ -2,13 +2,11 @@ package gc_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -163,7 +161,7 @@ func TestErasedVersionsStartNoPass(t *testing.T) {
 		require.NoError(h.t, h.c.Unlink(bg, h.id, "kept", 0))
 		h.deleted(h.id, "f", "f", 5000)
 		h.report()
-		c := &listCounter{Operator: h.c}
+		c := &scanCounter{Operator: h.c}
 		g := gc.NewCollector(gc.Config{Client: c, Leads: func(s eggs.ShardID) bool { return s == h.id.Shard() }})
 		var wg sync.WaitGroup
 		wg.Go(func() { g.Run(h.t.Context()) })
@@ -172,22 +170,10 @@ func TestErasedVersionsStartNoPass(t *testing.T) {
 		h.wantEdges(h.id, "f", "E-")
 		h.report()
 		time.Sleep(30 * time.Minute)
-		c.lists.Store(0)
-		if time.Sleep(3 * time.Hour); c.lists.Load() != 0 {
-			h.t.Errorf("the directory was listed %d times", c.lists.Load())
+		c.scans.Store(0)
+		time.Sleep(3 * time.Hour)
+		if c.scans.Load() != 0 {
+			h.t.Errorf("the directory was listed %d times", c.scans.Load())
 		}
 	})
-}
-
-// listCounter counts the listings of old versions, by passes and by expiry.
-type listCounter struct {
-	client.Operator
-	lists atomic.Int64
-}
-
-func (c *listCounter) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
-	if q.GetListSnapshots() != nil {
-		c.lists.Add(1)
-	}
-	return c.Operator.Query(ctx, q)
 }

@@ -114,11 +114,11 @@ func (s Space) Limits(goal uint64) (limits, others []string) {
 }
 
 // shortOf returns the domains that could not take P blocks of each span in so many bytes, and the others.
-// With usedUp, a domain also must have no room left after Wide.
-func (s Space) shortOf(raw float64, usedUp bool) (short, others []string) {
+// With onlyFull, it returns only those that have no room left after Wide.
+func (s Space) shortOf(raw float64, onlyFull bool) (short, others []string) {
 	each := max(raw, 1) / float64(max(s.Layout.Blocks(), 1))
 	for i, rooms := range s.domains {
-		if takes(rooms, each) < float64(s.Layout.P)*each && (!usedUp || s.unused[i] == 0) {
+		if takes(rooms, each) < float64(s.Layout.P)*each && (!onlyFull || s.unused[i] == 0) {
 			short = append(short, s.names[i])
 		} else {
 			others = append(others, s.names[i])
