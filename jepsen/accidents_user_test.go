@@ -59,7 +59,7 @@ var (
 )
 
 // choose returns the offered command that fits the program and the time of the accident, or "". She knows the time
-// to the second, and prefers an offer that names a file which she lacks. Among equals she takes the first.
+// to the second, and prefers the offer that names most of the files that she lacks. Among equals she takes the first.
 func (s *story) choose(stderr string, lacking []string) string {
 	type offer struct {
 		command  string
@@ -86,7 +86,11 @@ func (s *story) choose(stderr string, lacking []string) string {
 			}
 		case len(times) > 0 && herProgram:
 			distance := max(0, began.Sub(times[0]), times[0].Sub(s.ended))
-			if !slices.ContainsFunc(lacking, func(p string) bool { return strings.Contains(description, path.Base(p)) }) {
+			named := slices.DeleteFunc(slices.Clone(lacking), func(p string) bool {
+				return !strings.Contains(description, path.Base(p))
+			})
+			distance -= time.Duration(len(named)) // it only breaks ties
+			if len(named) == 0 {
 				distance += time.Second
 			}
 			fitting = append(fitting, offer{command, distance})
