@@ -295,12 +295,13 @@ func (u *upgrade) fields() {
 }
 
 // compareFields runs each command line with the eggs in oldBin and with the new one, which must print all of the old
-// one's JSON fields.
+// one's JSON fields. The old one runs before and after the new one, and a field counts if it prints it both times: the
+// cluster is under load, so a list such as the status's problems can have an element for a moment only.
 func compareFields(t *testing.T, c *cluster.Cluster, oldBin string, lines ...[]string) {
 	t.Helper()
 	for _, args := range lines {
-		var seen [2]map[string]bool
-		for i, bin := range []string{oldBin, binaries} {
+		var seen [3]map[string]bool
+		for i, bin := range []string{oldBin, binaries, oldBin} {
 			out, err := c.EggsOf(t.Context(), bin, append([]string{"-o", "json"}, args...)...)
 			require.NoError(t, err)
 			var answer any
@@ -309,7 +310,7 @@ func compareFields(t *testing.T, c *cluster.Cluster, oldBin string, lines ...[]s
 			addFields(seen[i], "", answer)
 		}
 		for field := range seen[0] {
-			if !seen[1][field] {
+			if seen[2][field] && !seen[1][field] {
 				t.Errorf("eggs -o json %s has no %s any more", strings.Join(args, " "), field)
 			}
 		}
