@@ -28,8 +28,9 @@ type ScrubConfig struct {
 	// Enabled reports whether disks may scrub themselves and save their counts. Once true it stays so. nil means no.
 	Enabled func() bool
 	Shards  scrub.Shards
-	Start   <-chan struct{} // closed when Shards may be used; nil: at once
-	Rate    int64           // bytes/s of all disks together; 0: each finds its own; negative: no limit
+	Stopped func(eggs.ShardID) bool // as in scrub.Config
+	Start   <-chan struct{}         // closed when Shards may be used; nil: at once
+	Rate    int64                   // bytes/s of all disks together; 0: each finds its own; negative: no limit
 
 	TestPause time.Duration
 }
@@ -45,7 +46,7 @@ func (s *Server) scrub(ctx context.Context, d *service, returned bool) {
 		}
 	}
 	scrubber := scrub.New(scrub.Config{
-		ID: d.id, Disk: scrubbed{d, s}, Queue: d.queue, Shards: c.Shards, Logger: s.log,
+		ID: d.id, Disk: scrubbed{d, s}, Queue: d.queue, Shards: c.Shards, Stopped: c.Stopped, Logger: s.log,
 		NodeRate: c.Rate, TestPause: c.TestPause, Check: !d.diskDir.IsNew(), Returned: returned,
 	})
 	d.scrubber.Store(scrubber)

@@ -32,6 +32,7 @@ type applier struct {
 	replicas  map[uint64]replicaState // see replicasBelow; nil: not read yet
 
 	version uint32       // the entry's
+	avoid   []byte       // the entry's
 	made    int          // directories that it begins
 	shard   eggs.ShardID // of the last of them
 }
@@ -89,7 +90,7 @@ func (a *applier) start(entry *wire.CdcEntry) {
 	a.state.Version = max(a.state.Version, entry.Version)
 	a.state.Time = max(entry.Clock, a.state.Time+1)
 	a.now = eggs.Time(a.state.Time)
-	a.version = entry.Version
+	a.version, a.avoid = entry.Version, entry.Avoid
 }
 
 func (a *applier) keep() {
@@ -229,10 +230,13 @@ func (a *applier) nextDirectory() eggs.InodeID {
 		return a.nextOfEntry()
 	}
 	for {
+		const run = maxTogether * eggs.Shards // one number in 256 is in a shard
 		number := a.state.NextDirectory
 		a.state.NextDirectory++
-		id := eggs.MakeInodeID(eggs.KindDirectory, number)
-		if id.Shard() == eggs.ShardID(number/(maxTogether*eggs.Shards)) { // one number in 256 is in a shard
+		shard := eggs.ShardID(number / run)
+		if avoids(a.avoid, shard) {
+			a.state.NextDirectory = (number/run + 1) * run
+		} else if id := eggs.MakeInodeID(eggs.KindDirectory, number); id.Shard() == shard {
 			return id
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/gate"
 	"eggsfs/internal/model/retention"
 	"eggsfs/internal/raft/statestore"
@@ -58,6 +59,14 @@ type Config struct {
 	// nil, and must not block.
 	Attempted func(pause time.Duration, err error)
 
+	// Leaderless reports whether a shard has no leader, as far as this node knows. nil: never.
+	Leaderless func(eggs.ShardID) bool
+
+	// Bugs contains panics. One that may have damaged the engine calls Stop, which must end this replica. nil: none is
+	// contained.
+	Bugs *bug.Log
+	Stop func(*bug.Error)
+
 	// Offline is for groups that may be from different moments. The engine only finishes transactions: it creates no
 	// snapshot, removes none, and unpins no epoch.
 	Offline bool
@@ -83,6 +92,10 @@ type CDC struct {
 	volumeOf func(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error)
 	query    retention.ShardQuery
 
+	leaderless func(eggs.ShardID) bool
+	bugs       *bug.Log
+	stop       func(*bug.Error)
+
 	paused    func() bool
 	attempted func(pause time.Duration, err error)
 
@@ -101,6 +114,7 @@ func New(c Config) *CDC {
 	cdc := &CDC{
 		group: c.Group, machine: c.Machine, shards: c.Shards, clock: c.Clock, log: c.Logger, jitter: c.Jitter,
 		policies: c.Policies, volumeOf: c.VolumeOf, query: c.Query, paused: c.Paused, attempted: c.Attempted,
+		leaderless: c.Leaderless, bugs: c.Bugs, stop: c.Stop,
 		offline: c.Offline, engineSlot: make(chan struct{}, 1), engineChanged: make(chan struct{}),
 	}
 	if cdc.log == nil {
@@ -130,7 +144,7 @@ func (c *CDC) lead(ctx context.Context) {
 	e := newEngine(ctx, c)
 	c.install(e)
 	defer c.install(nil)
-	e.run()
+	_ = c.contain(e.run)
 }
 
 func (c *CDC) install(e *engine) {
@@ -164,10 +178,7 @@ func (c *CDC) leading(ctx context.Context) (*engine, error) {
 	}
 }
 
-// Do runs one request and returns its reply, which may be a refusal. An error of kind NotLeader, Unavailable or Busy
-// means that nothing was done, and Indeterminate that it may have been. The same request, sent again to the present
-// leader, finds its transaction or its answer. Other errors are those of Reject.
-func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error) {
+func (c *CDC) do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error) {
 	if e := validate(r); e != nil {
 		return &wire.CdcReply{Error: e}, nil
 	}
@@ -191,6 +202,9 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 	}
 	if t := c.findOwn(r); t != nil {
 		return t.wait(ctx, e)
+	}
+	if err := c.awaitShards(ctx, r); err != nil {
+		return c.Reject(ctx, r, err)
 	}
 	no, err := c.checkVersionsPolicy(ctx, r)
 	if no == nil && err == nil {

@@ -66,6 +66,11 @@
 // created exactly once, and an abandoned one is gone at the end: its transaction is unfinished until then, so its shard
 // remembers the steps. There is never an inode that no transaction knows of.
 //
+// # Shards without a leader
+//
+// The leader begins no transaction in such a shard, and its entries name those shards, so that new directories get no
+// ids there: see avoid.go. A panic in the engine stops the replica.
+//
 // # Batches
 //
 // A commit costs nearly the same for many changes as for one. So requests that come while an entry is being committed

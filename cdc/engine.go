@@ -63,9 +63,9 @@ func newEngine(ctx context.Context, c *CDC) *engine {
 // run queues transactions in the order of the log until the leadership ends. It returns when none of them runs any
 // more.
 func (e *engine) run() {
-	e.work.Go(e.logFinished)
+	e.spawn(e.logFinished)
 	if !e.c.offline {
-		e.work.Go(e.snapshots.run)
+		e.spawn(e.snapshots.run)
 	}
 	var last uint64
 	for {
@@ -132,7 +132,7 @@ func (e *engine) start(first ...*queuedTransaction) {
 		e.expectSteps(k.t)
 	}
 	for _, k := range first {
-		e.work.Go(func() {
+		e.spawn(func() {
 			if !e.backoff(k.t.id, 0) {
 				return
 			}

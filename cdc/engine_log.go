@@ -67,6 +67,7 @@ func (e *engine) propose(rs []*wire.CdcRequest) ([]applied, error) {
 	entry := &wire.CdcEntry{
 		Version: wire.Writes(e.c.machine.Facts().Protocol), Clock: int64(e.c.clock()), Begin: rs, Done: done,
 	}
+	entry.Avoid = e.c.shardsToAvoid(entry)
 	claimed := e.claimPreallocated(entry)
 	result, err := e.c.group.Propose(ctx, encode(entry))
 	if err != nil && len(entry.Done) > 0 { // reported again later: twice does no harm

@@ -69,7 +69,7 @@ func (e *engine) toShards(turns uint64, timeout time.Duration, step *wire.EpochS
 	var failures [eggs.Shards]error
 	var all sync.WaitGroup
 	for shard := range eggs.Shards {
-		all.Go(func() {
+		all.Go(func() { // a panic here is one in the client, which ends the process
 			e.backoff(turns+uint64(shard), 0)
 			reply, err := e.c.shards.Do(ctx, &wire.ShardRequest{Shard: uint32(shard), Epoch: step})
 			if err == nil && reply.Error != nil {

@@ -50,6 +50,7 @@ func (e *engine) claimPreallocated(entry *wire.CdcEntry) []*inodeCreation {
 	if p.stopped {
 		return nil
 	}
+	entry.Done = append(entry.Done, p.endAvoided(entry.Avoid)...)
 	var claimed []*inodeCreation
 	var early []int // of claimed, those that are created now
 	mkdirs := 0
@@ -80,7 +81,7 @@ func (e *engine) claimPreallocated(entry *wire.CdcEntry) []*inodeCreation {
 		e.shardSteps(claimed[i].inode.rec.Id).expect()
 	}
 	for _, i := range early {
-		e.work.Go(func() { claimed[i].run(e, entry.Begin[i]) })
+		e.spawn(func() { claimed[i].run(e, entry.Begin[i]) })
 	}
 	return claimed
 }

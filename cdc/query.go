@@ -10,9 +10,7 @@ import (
 	"eggsfs/wire"
 )
 
-// Query answers one query, linearizably. Only the leader can. Any replica's Machine has the facts too, as far as it has
-// applied the log.
-func (c *CDC) Query(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, error) {
+func (c *CDC) answer(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, error) {
 	view, err := c.group.Read(ctx)
 	if err != nil {
 		return nil, err
@@ -81,12 +79,15 @@ func (c *CDC) LocalSnapshots() ([]*wire.NamedSnapshot, []*wire.SnapshotSchedule)
 
 // stat counts.
 func (c *CDC) stat(view statestore.Reader) *wire.CdcStatAnswer {
+	state := loadState(view)
 	s := &wire.CdcStatAnswer{
-		Directories: loadState(view).Directories + 1, // and the root
+		Directories: state.Directories + 1, // and the root
 		Sessions:    sessions.Count(view),
+		Window:      maxWindow,
 	}
 	if t, ok := c.machine.oldest(); ok {
 		s.OldestAgeNs = max(0, int64(c.clock())-t.rec.Begun)
+		s.SinceOldest = state.NextTransaction - min(t.id, state.NextTransaction)
 	}
 	c.mu.Lock()
 	e := c.engine

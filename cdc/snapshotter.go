@@ -115,7 +115,7 @@ func (s *snapshotter) takeWaiting() (all []*waitingSnapshot) {
 func (s *snapshotter) run() {
 	c := s.e.c
 	unpinner := &unpinner{e: s.e, wake: make(chan struct{}, 1)}
-	s.e.work.Go(unpinner.run)
+	s.e.spawn(unpinner.run)
 	s.hold = firstHold
 	for s.e.ctx.Err() == nil {
 		if s.abandonOpen() != nil {

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
@@ -43,6 +44,9 @@ func (c *Client) CountSafety(ctx context.Context, down, gone []eggs.DiskID) (*wi
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(safetyShards)
 	for shard := range uint32(eggs.Shards) {
+		if private.LeavesOut(ctx, eggs.GroupID(shard)) {
+			continue
+		}
 		group.Go(func() error {
 			return c.countShard(ctx, shard, safety.Topology{Down: down, Gone: gone}.Query(safetyPage), add)
 		})

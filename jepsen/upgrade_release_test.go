@@ -39,7 +39,7 @@ type release struct {
 // uses them before and during an upgrade: see featuresDuringUpgrade. If its timer retires disks, it also retires one:
 // see disksDuringUpgrade. If it serves users without a key, they have accidents on it: see undeleteAfterUpgrade.
 // If it has the limit stored but no budgets, a home gets one: see budgetDuringUpgrade. If it has budgets but keeps no
-// erased versions, it meets one: see erasedAfterUpgrade.
+// erased versions, it meets one: see erasedAfterUpgrade. The last release is also rolled back to: see rollBackWithHold.
 //
 // It starts from each release in turn. If EGGS_UPGRADE_FROM names a release, no other is built or mounted.
 func TestUpgradeFromRelease(t *testing.T) {
@@ -58,6 +58,9 @@ func TestUpgradeFromRelease(t *testing.T) {
 		}
 		part("", upgradeFrom)
 		part("sharing-", func(t *testing.T, r release) { shareDuringUpgrade(t, r, chosen) })
+		if r.protocol == int(wire.MaxVersion)-1 {
+			part("hold-", rollBackWithHold)
+		}
 		if r.protocol >= wire.RetainedVersion {
 			part("undelete-", undeleteAfterUpgrade)
 		}

@@ -69,7 +69,7 @@ func (s *Shard) leaseTable(ctx context.Context) (*leaseTable, error) {
 	})
 	s.leases.Store(t)
 	if len(behind) > 0 {
-		go s.dropSilent(t)
+		go s.stopOnPanic(func() { s.dropSilent(t) })
 	}
 	return t, nil
 }
@@ -327,7 +327,9 @@ func KeepLeases(ctx context.Context, q *wire.KeepLeases, shard func(eggs.ShardID
 			continue
 		}
 		all.Go(func() {
-			kept, recalls := s.keep(ctx, q.Holder)
+			var kept *wire.KeptLease
+			var recalls []*wire.Recall
+			s.stopOnPanic(func() { kept, recalls = s.keep(ctx, q.Holder) })
 			mu.Lock()
 			defer mu.Unlock()
 			out.Unanswered = append(out.Unanswered, recalls...)

@@ -2,11 +2,13 @@ package raftshard
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -79,10 +81,19 @@ func (s *Shard) resolveEntries(ctx context.Context, all []*wire.Entry, at int64,
 	g, ctx := errgroup.WithContext(ctx)
 	for shard, links := range byShard {
 		for some := range slices.Chunk(links, linksPerStat) {
-			g.Go(func() error { return s.resolveIn(ctx, shard, some, at) })
+			g.Go(func() (err error) {
+				if caught := s.failOnPanic(func() { err = s.resolveIn(ctx, shard, some, at) }); caught != nil {
+					return caught
+				}
+				return err
+			})
 		}
 	}
-	if err := g.Wait(); err != nil { // never NotLeader, which would be about another shard
+	err := g.Wait()
+	if caught, ok := errors.AsType[*bug.Error](err); ok { // a retry would fail again
+		return caught
+	}
+	if err != nil { // never NotLeader, which would be about another shard
 		return &eggs.Error{Op: queryOp, Kind: eggs.Unavailable, Err: err}
 	}
 	size := 0

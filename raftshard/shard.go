@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/gate"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/lease"
@@ -72,6 +73,11 @@ type Config struct {
 	// KeysRead is called with the context of each query, and the number of keys that it has read. May be nil.
 	KeysRead func(ctx context.Context, keys int)
 
+	// Bugs contains panics. One that may have changed the leader's memory calls Stop, which must end this replica. nil:
+	// none is contained.
+	Bugs *bug.Log
+	Stop func(*bug.Error)
+
 	Holders Holders // nil: no directory is leased, and no client is recalled or evicted
 
 	// Version returns the cluster's version, in which entries are written. nil: the lowest that this binary speaks.
@@ -120,6 +126,9 @@ type Shard struct {
 	places   atomic.Pointer[checkedPlaces]
 	vacated  atomic.Pointer[[]eggs.DiskID] // disks that are gone, and on which the shard has no block
 
+	bugs *bug.Log
+	stop func(*bug.Error)
+
 	holders   Holders
 	leases    atomic.Pointer[leaseTable] // of the last leadership
 	newLeases sync.Mutex
@@ -132,7 +141,7 @@ func New(c Config) *Shard {
 	s := &Shard{
 		id: c.Shard, group: c.Group, machine: c.Machine, key: c.Key, blocks: c.Blocks,
 		clock: c.Clock, logger: c.Logger, holders: c.Holders, topology: c.Topology, writable: c.Writable,
-		evicted: c.Evicted, keysRead: c.KeysRead,
+		evicted: c.Evicted, keysRead: c.KeysRead, bugs: c.Bugs, stop: c.Stop,
 		peers: c.Peers, notingReads: make(chan struct{}, 1),
 	}
 	if s.peers == nil {
@@ -164,7 +173,7 @@ func New(c Config) *Shard {
 	if s.logger == nil {
 		s.logger = slog.New(slog.DiscardHandler)
 	}
-	s.group.OnLead(s.onLead)
+	s.group.OnLead(func(ctx context.Context) { s.stopOnPanic(func() { s.onLead(ctx) }) })
 	return s
 }
 
@@ -210,9 +219,7 @@ func (s *Shard) writeFirstEntry(ctx context.Context) {
 	}
 }
 
-// Do runs a request. An error, such as NotLeader or Indeterminate, means that this node does not know the outcome or
-// did nothing. A refusal of the verbs is in the reply.
-func (s *Shard) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardReply, error) {
+func (s *Shard) do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardReply, error) {
 	if err := checkRequest(s.id, req); err != nil {
 		return &wire.ShardReply{Error: wire.ErrorOf(err)}, nil
 	}
@@ -278,7 +285,11 @@ func (s *Shard) replicate(ctx context.Context, t *leaseTable, req *wire.ShardReq
 func (s *Shard) propose(ctx context.Context, t *leaseTable, req *wire.ShardRequest) (
 	reply *wire.ShardReply, proposed bool, err error,
 ) {
-	reply, data, err := s.prepare(ctx, t, req)
+	var data []byte
+	if caught := s.failOnPanic(func() { reply, data, err = s.prepare(ctx, t, req) }); caught != nil {
+		// After a final error, a write-behind client would discard changes that it has acknowledged.
+		return nil, false, &eggs.Error{Op: "raftshard.Do", Kind: eggs.Unavailable, Err: caught}
+	}
 	if reply != nil {
 		return signReply(s.key, reply), false, nil
 	}

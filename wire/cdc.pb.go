@@ -3134,6 +3134,8 @@ type CdcStatAnswer struct {
 	Directories   uint64                 `protobuf:"varint,4,opt,name=directories,proto3" json:"directories,omitempty"`
 	Sessions      uint64                 `protobuf:"varint,5,opt,name=sessions,proto3" json:"sessions,omitempty"`
 	OldestAgeNs   int64                  `protobuf:"varint,6,opt,name=oldest_age_ns,json=oldestAgeNs,proto3" json:"oldest_age_ns,omitempty"`
+	SinceOldest   uint64                 `protobuf:"varint,7,opt,name=since_oldest,json=sinceOldest,proto3" json:"since_oldest,omitempty"` // transactions that have begun since the oldest unfinished one; optional
+	Window        uint64                 `protobuf:"varint,8,opt,name=window,proto3" json:"window,omitempty"`                              // the limit of since_oldest, at which transactions are refused; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3210,6 +3212,20 @@ func (x *CdcStatAnswer) GetOldestAgeNs() int64 {
 	return 0
 }
 
+func (x *CdcStatAnswer) GetSinceOldest() uint64 {
+	if x != nil {
+		return x.SinceOldest
+	}
+	return 0
+}
+
+func (x *CdcStatAnswer) GetWindow() uint64 {
+	if x != nil {
+		return x.Window
+	}
+	return 0
+}
+
 // CdcEntry is one entry of the CDC's log.
 type CdcEntry struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -3227,6 +3243,7 @@ type CdcEntry struct {
 	AbandonEpoch    uint64 `protobuf:"varint,10,opt,name=abandon_epoch,json=abandonEpoch,proto3" json:"abandon_epoch,omitempty"`
 	ExpireSnapshots bool   `protobuf:"varint,11,opt,name=expire_snapshots,json=expireSnapshots,proto3" json:"expire_snapshots,omitempty"`
 	SkipSchedules   bool   `protobuf:"varint,12,opt,name=skip_schedules,json=skipSchedules,proto3" json:"skip_schedules,omitempty"` // with commit_epoch: schedules neither create nor prune snapshots. Since version 16
+	Avoid           []byte `protobuf:"bytes,13,opt,name=avoid,proto3" json:"avoid,omitempty"`                                       // a byte for each shard in which new directories get no ids. Since version 30
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -3343,6 +3360,13 @@ func (x *CdcEntry) GetSkipSchedules() bool {
 		return x.SkipSchedules
 	}
 	return false
+}
+
+func (x *CdcEntry) GetAvoid() []byte {
+	if x != nil {
+		return x.Avoid
+	}
+	return nil
 }
 
 type CdcDone struct {
@@ -3968,14 +3992,16 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\bremovals\x18\f \x03(\v2\x1a.eggs.wire.SnapshotRemovalR\bremovals\"\x1d\n" +
 	"\tGetParent\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\t\n" +
-	"\aCdcStat\"\xbf\x01\n" +
+	"\aCdcStat\"\xfa\x01\n" +
 	"\rCdcStatAnswer\x12\x18\n" +
 	"\arunning\x18\x01 \x01(\x04R\arunning\x12\x16\n" +
 	"\x06queued\x18\x02 \x01(\x04R\x06queued\x12\x1a\n" +
 	"\bfinished\x18\x03 \x01(\x04R\bfinished\x12 \n" +
 	"\vdirectories\x18\x04 \x01(\x04R\vdirectories\x12\x1a\n" +
 	"\bsessions\x18\x05 \x01(\x04R\bsessions\x12\"\n" +
-	"\roldest_age_ns\x18\x06 \x01(\x03R\voldestAgeNs\"\x8e\x03\n" +
+	"\roldest_age_ns\x18\x06 \x01(\x03R\voldestAgeNs\x12!\n" +
+	"\fsince_oldest\x18\a \x01(\x04R\vsinceOldest\x12\x16\n" +
+	"\x06window\x18\b \x01(\x04R\x06window\"\xa4\x03\n" +
 	"\bCdcEntry\x12\x14\n" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12+\n" +
@@ -3990,7 +4016,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\rabandon_epoch\x18\n" +
 	" \x01(\x04R\fabandonEpoch\x12)\n" +
 	"\x10expire_snapshots\x18\v \x01(\bR\x0fexpireSnapshots\x12%\n" +
-	"\x0eskip_schedules\x18\f \x01(\bR\rskipSchedules\"V\n" +
+	"\x0eskip_schedules\x18\f \x01(\bR\rskipSchedules\x12\x14\n" +
+	"\x05avoid\x18\r \x01(\fR\x05avoid\"V\n" +
 	"\aCdcDone\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12)\n" +
 	"\x05reply\x18\x02 \x01(\v2\x13.eggs.wire.CdcReplyR\x05reply\"\xe9\x01\n" +

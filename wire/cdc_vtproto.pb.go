@@ -3076,6 +3076,16 @@ func (m *CdcStatAnswer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Window != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Window))
+		i--
+		dAtA[i] = 0x40
+	}
+	if m.SinceOldest != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SinceOldest))
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.OldestAgeNs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.OldestAgeNs))
 		i--
@@ -3138,6 +3148,13 @@ func (m *CdcEntry) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.Avoid) > 0 {
+		i -= len(m.Avoid)
+		copy(dAtA[i:], m.Avoid)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Avoid)))
+		i--
+		dAtA[i] = 0x6a
 	}
 	if m.SkipSchedules {
 		i--
@@ -4883,6 +4900,12 @@ func (m *CdcStatAnswer) SizeVT() (n int) {
 	if m.OldestAgeNs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.OldestAgeNs))
 	}
+	if m.SinceOldest != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.SinceOldest))
+	}
+	if m.Window != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Window))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4942,6 +4965,10 @@ func (m *CdcEntry) SizeVT() (n int) {
 	}
 	if m.SkipSchedules {
 		n += 2
+	}
+	l = len(m.Avoid)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -12237,6 +12264,44 @@ func (m *CdcStatAnswer) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SinceOldest", wireType)
+			}
+			m.SinceOldest = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.SinceOldest |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Window", wireType)
+			}
+			m.Window = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Window |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -12663,6 +12728,40 @@ func (m *CdcEntry) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.SkipSchedules = bool(v != 0)
+		case 13:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Avoid", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Avoid = append(m.Avoid[:0], dAtA[iNdEx:postIndex]...)
+			if m.Avoid == nil {
+				m.Avoid = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -2144,7 +2144,7 @@ func (x *Durations) GetCounts() []uint64 {
 type GroupStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         uint32                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
-	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // leader, follower, learner, candidate, none
+	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // leader, follower, learner, candidate, none, stopped
 	Leader        uint64                 `protobuf:"fixed64,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	Term          uint64                 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	Committed     uint64                 `protobuf:"varint,5,opt,name=committed,proto3" json:"committed,omitempty"`

@@ -156,6 +156,7 @@ func (s *settings) serve(ready func() error) (err error) {
 		return err
 	}
 	dog := s.newWatchdog(c)
+	defer func() { dog.report.exiting() }()
 	defer func() { err = errors.Join(err, s.closeClient(c, dog), s.lostChanges(c)) }()
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
@@ -174,7 +175,7 @@ func (s *settings) serve(ready func() error) (err error) {
 		s.log.Warn("the watchdog cannot abort the mount: if eggsfuse is killed, programs may hang until umount -f",
 			"err", err)
 	}
-	if err := dog.start(abort); err != nil {
+	if err := dog.start(m.Path(), abort); err != nil {
 		warnNoWatchdog(s.log, err)
 	}
 	s.log.Info("mounted", "path", m.Path())
@@ -188,16 +189,16 @@ func (s *settings) serve(ready func() error) (err error) {
 		go serveMetrics(monitors, m, c)
 	}
 	go rest(m.Done())
-	return s.untilEnd(m, signals)
+	return s.untilEnd(m, dog, signals)
 }
 
 // untilEnd waits for umount(8) or a signal, and shuts the mount down. The error names the files that lost data.
-func (s *settings) untilEnd(m *fuse.Mounted, signals <-chan os.Signal) error {
+func (s *settings) untilEnd(m *fuse.Mounted, dog *watchdog, signals <-chan os.Signal) error {
 	select {
 	case <-m.Done():
 	case sig := <-signals:
 		s.log.Info("unmounting", "path", m.Path(), "signal", sig.String())
-		go s.exitOnInterrupt(signals)
+		go s.exitOnInterrupt(dog, signals)
 	}
 	if err := m.Unmount(); err != nil {
 		s.log.Error("unmounted with errors", "path", m.Path(), "err", err)
@@ -209,10 +210,11 @@ func (s *settings) untilEnd(m *fuse.Mounted, signals <-chan os.Signal) error {
 
 // exitOnInterrupt lets a second Ctrl-C abandon the shutdown. A second SIGTERM does not, since timeout(1) and other
 // supervisors send that signal both to the process and to its group.
-func (s *settings) exitOnInterrupt(signals <-chan os.Signal) {
+func (s *settings) exitOnInterrupt(dog *watchdog, signals <-chan os.Signal) {
 	for sig := range signals {
 		if sig == syscall.SIGINT {
 			s.log.Error("interrupted during shutdown: open files may have lost data")
+			dog.report.exiting()
 			os.Exit(exitFailure)
 		}
 	}

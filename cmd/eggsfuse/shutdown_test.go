@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -240,4 +241,25 @@ func deviceOf(pid int) (fd int, ok bool) {
 		}
 	}
 	return 0, false
+}
+
+// A daemon in the background has no standard error, so its log said nothing about its end.
+func TestWatchdogLogsEnd(t *testing.T) {
+	for sig, want := range map[syscall.Signal][]string{
+		syscall.SIGKILL: {"the daemon was killed"},
+		syscall.SIGABRT: {"the daemon has crashed", "goroutine "},
+		syscall.SIGTERM: nil,
+	} {
+		d := startDaemon(t, "memory")
+		watchdog := d.watchdog()
+		must(t, d.Process.Signal(sig))
+		wait.Until(t, "the watchdog ends", func() bool {
+			program, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", watchdog))
+			return len(program) == 0
+		})
+		isMissing := func(text string) bool { return !strings.Contains(d.log(), text) }
+		if slices.ContainsFunc(want, isMissing) || want == nil && !isMissing("the daemon") {
+			t.Errorf("after %v, want %q in the log:\n%s", sig, want, d.log())
+		}
+	}
 }

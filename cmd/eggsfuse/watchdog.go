@@ -36,6 +36,10 @@ const (
 	abortFD = 3
 	// closedFD is a pipe to which the daemon writes when its client has closed, and so has no registrations.
 	closedFD = 4
+	// reportFD is the daemon's crashReport.
+	reportFD = 5
+	// logEnv is the environment variable with a watchedLog in JSON.
+	logEnv = "EGGSFS_WATCHDOG_LOG"
 	// clientEnv is the environment variable with a watchedClient in JSON.
 	clientEnv = "EGGSFS_WATCHDOG_CLIENT"
 	// unregisterLimit bounds the ending of registrations. After 30 s any other client can have them evicted.
@@ -55,12 +59,20 @@ type watchedClient struct {
 	KeyFile string
 }
 
+// watchedLog is what the watchdog needs to write to the daemon's log.
+type watchedLog struct {
+	Mount string
+	File  string // "": syslog
+}
+
 // watchdog is the daemon's side of the watchdog process.
 type watchdog struct {
 	client *watchedClient // nil: it has no registrations
 	log    *slog.Logger
-	files  []*os.File // abortFD and closedFD
-	closed *os.File   // the other end of closedFD; nil before start
+	logTo  *watchedLog // nil: the log is standard error, which gets the runtime's trace itself
+	files  []*os.File  // abortFD, closedFD and reportFD
+	closed *os.File    // the other end of closedFD; nil before start
+	report crashReport
 }
 
 func (s *settings) newWatchdog(c client.API) *watchdog {
@@ -68,6 +80,12 @@ func (s *settings) newWatchdog(c client.API) *watchdog {
 	keyFile, err := filepath.Abs(s.keyFile) // the watchdog runs in /
 	if r, ok := c.(registrar); ok && err == nil && s.snapshot == "" {
 		w.client = &watchedClient{r.ID(), s.addrs, keyFile}
+	}
+	if s.logFile != "" || !s.foreground {
+		w.logTo = &watchedLog{}
+	}
+	if s.logFile != "" {
+		w.logTo.File, _ = filepath.Abs(s.logFile) // otherwise it uses syslog
 	}
 	return w
 }
@@ -89,10 +107,23 @@ func runWatchdog() int {
 	os.Stdout.Close()
 	<-died
 	_, err := os.NewFile(abortFD, "abort").WriteString("1")
-	if errors.Join(err, endRegistrations()) != nil {
+	if errors.Join(err, logEnd(), endRegistrations()) != nil {
 		return exitFailure
 	}
 	return exitOK
+}
+
+// logEnd writes to the daemon's log that it has crashed or was killed, if so.
+func logEnd() error {
+	var to *watchedLog
+	if err := json.Unmarshal([]byte(os.Getenv(logEnv)), &to); err != nil || to == nil {
+		return err
+	}
+	log, err := (&settings{logFile: to.File}).logger()
+	if err == nil {
+		crashReport{os.NewFile(reportFD, "crash report")}.log(log, to.Mount)
+	}
+	return err
 }
 
 // endRegistrations ends those of the daemon, unless it has done so itself.
@@ -133,13 +164,20 @@ func endRepeatedly(ctx context.Context, r registrar, dead client.ClientID) error
 
 // start returns when a watchdog is ready. It starts another one whenever that is killed. The last one exits after this
 // process. abort may be nil.
-func (w *watchdog) start(abort *os.File) (err error) {
+func (w *watchdog) start(path string, abort *os.File) (err error) {
+	if w.report, err = newCrashReport(); err != nil {
+		w.log.Warn("a crash will not be logged", "err", err)
+		w.logTo = nil
+	}
+	if w.logTo != nil {
+		w.logTo.Mount = path
+	}
 	if abort == nil {
 		if abort, err = os.OpenFile(os.DevNull, os.O_WRONLY, 0); err != nil {
 			return err
 		}
 	}
-	w.files = []*os.File{abort, nil}
+	w.files = []*os.File{abort, nil, w.report.file}
 	if w.files[1], w.closed, err = os.Pipe(); err != nil {
 		return err
 	}
@@ -165,9 +203,13 @@ func (w *watchdog) spawn() (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
+	logTo, err := json.Marshal(w.logTo)
+	if err != nil {
+		return nil, err
+	}
 	c := exec.Command("/proc/self/exe") // an upgrade may have replaced the file
 	c.Args, c.Dir, c.ExtraFiles = []string{watchdogName}, "/", w.files
-	c.Env = append(os.Environ(), clientEnv+"="+string(watched))
+	c.Env = append(os.Environ(), clientEnv+"="+string(watched), logEnv+"="+string(logTo))
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: daemonDied}
 	out, err := c.StdoutPipe()
 	if err == nil {

@@ -37,6 +37,10 @@ Every flag can be set in the environment (EGGS_LISTEN for --listen) and in the
 then the values stored in the data directory. --check prints the effective
 settings without starting the node.
 
+EGGS_HOLD_PROTOCOL=true keeps the cluster at its protocol version after an
+upgrade, so that the previous release can be started again. It is only a
+variable, since that release would refuse an unknown flag or key.
+
 A node with the role meta holds replicas of the metadata. The leader of a shard
 always runs its repair and garbage collection, with or without the role upkeep.
 
@@ -49,6 +53,8 @@ or if it is a clone or an outdated copy of a node.`
 const example = `  eggsnode --data /srv/eggs                                    the first node
   eggsnode --data /srv/eggs --listen 10.0.0.2:3447 --join 10.0.0.1:3447 --key-file cluster.key
   eggsnode --data /srv/eggs                                    any later start`
+
+const holdVariable = "EGGS_HOLD_PROTOCOL"
 
 func addFlags(f *pflag.FlagSet) {
 	f.SortFlags = false
@@ -117,6 +123,12 @@ func readConfig(f *pflag.FlagSet) (node.Config, *settings, error) {
 		return node.Config{}, nil, err
 	}
 	cfg, err := s.config()
+	if text := unquote(os.Getenv(holdVariable)); err == nil && text != "" {
+		hold := &setting{from: holdVariable, texts: []string{text}}
+		r := &reader{settings: &settings{given: map[string]*setting{"hold": hold}}}
+		cfg.HoldProtocol = r.boolean("hold")
+		err = r.err
+	}
 	return cfg, s, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/coredump"
 	"eggsfs/internal/display"
 	"eggsfs/internal/node"
@@ -115,7 +117,7 @@ func exitCode(err error) int {
 func run(cfg node.Config) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-	cfg.Fatal = fatal
+	cfg.Fatal, cfg.Bugs = fatal, newBugLog()
 	beat := time.NewTicker(extendEvery)
 	defer beat.Stop()
 	extend("starting")
@@ -135,6 +137,7 @@ func run(cfg node.Config) error {
 			fmt.Println(n.ReadyLine())
 			_, _ = daemon.SdNotify(false, daemon.SdNotifyReady+"\nSTATUS=ready")
 		case err := <-n.Failed():
+			go endLate(signals)
 			n.Close()
 			return err
 		case <-signals:
@@ -145,6 +148,16 @@ func run(cfg node.Config) error {
 			return n.Stop(ctx)
 		}
 	}
+}
+
+// newBugLog writes the traces of contained panics to the log. Tests name a file that gets them too, and fail unless it
+// stays empty.
+func newBugLog() *bug.Log {
+	f, err := os.OpenFile(os.Getenv("EGGSFS_TEST_TRACES"), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return bug.NewLog(display.Stderr)
+	}
+	return bug.NewLog(io.MultiWriter(f, display.Stderr))
 }
 
 // start starts the node. It returns neither a node nor an error when a signal came first.

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"fmt"
+	"log"
 	"net"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/needs"
+	"eggsfs/internal/testing/programs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/timerslack"
 )
@@ -25,7 +27,13 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	os.Exit(m.Run())
+	checkPanics, err := programs.WatchPanics()
+	if err != nil {
+		log.Fatal(err)
+	}
+	code := m.Run()
+	checkPanics()
+	os.Exit(code)
 }
 
 // serve runs the test binary as a node until it is ready. stop sends SIGTERM, and expects exit code 0.

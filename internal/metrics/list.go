@@ -68,6 +68,12 @@ var (
 		"1 when the data directory is low on free space")
 	DataStalled = ofNode.gauge("node_data_stalled",
 		"1 when a sync in the data directory has been waiting for 10 s")
+	ReplicaStopped = ofNode.gauge("node_replica_stopped",
+		"1 for each replica that a bug has stopped; the entry is 0 if the bug was not in applying one",
+		"group", "entry", "function")
+	GroupsStopped = ofNode.gauge("node_groups_stopped",
+		"groups that have lost their majority to bugs, as far as this node knows")
+	Bugs      = ofNode.counter("node_bugs_total", "panics and hangs that the node has survived")
 	BackupAge = ofNode.gauge("backup_age_seconds",
 		"age of the newest automatic backup in this node's backup folder; absent while there is none")
 	BackupFailing = ofNode.gauge("backup_failing",

@@ -96,7 +96,8 @@ func (n *Node) storedIndexes(facts *wire.Facts) map[eggs.GroupID]uint64 {
 	stored := map[eggs.GroupID]uint64{}
 	for _, g := range facts.GetGroups() {
 		id := eggs.GroupID(g.Group)
-		if here := n.replicas.Group(id); here != nil && !here.Leads() && slices.Contains(g.Voters, uint64(n.id)) {
+		here := n.replicas.Group(id)
+		if here != nil && !here.Leads() && !n.replicas.isStopped(id) && slices.Contains(g.Voters, uint64(n.id)) {
 			stored[id] = here.LastIndex()
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/wire"
 )
@@ -14,9 +15,13 @@ const dataStalled = "its data directory is stalled"
 // stalled reports whether the data directory has stalled for longer than load explains.
 func (r *replicas) stalled() bool { return r.host.LogHealth().Stalled >= raftgroup.LongStall }
 
-// leftBehind reports whether the groups may have gone on without this node because of a stall. Its replica of the
-// coordinator is then no source of facts and keys.
-func (r *replicas) leftBehind() bool { return r.host.LogHealth().Quarantined || r.stalled() }
+// leftBehind reports whether the groups may have gone on without this node because of a stall, or the
+// coordinator because of a bug. Its replica of the coordinator is then no source of facts and keys.
+func (r *replicas) leftBehind() bool {
+	g := r.Group(eggs.CDCGroup)
+	stoppedAlone := g != nil && g.Stopped() != nil && r.host.Leader(eggs.CDCGroup) != 0
+	return stoppedAlone || r.host.LogHealth().Quarantined || r.stalled()
+}
 
 // stallProblem describes a long stall.
 func stallProblem(me, data string, h raftgroup.LogHealth) *wire.Problem {

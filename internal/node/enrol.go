@@ -131,7 +131,7 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 	return n.record(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
 		Node: &wire.NodeFact{
 			Id: uint64(n.id), Address: id.Advertised(), Domain: domain, Roles: id.Roles, Joined: int64(n.clock.Now()),
-			Protocol: announces(facts.Protocol), Host: hostName(),
+			Protocol: announces(facts.Protocol, n.cfg.HoldProtocol), Host: hostName(),
 		},
 	}}})
 }

@@ -9,6 +9,7 @@ import (
 // Measure implements web.Measurer.
 func (n *Node) Measure(to metrics.Sink) {
 	n.measureSelf(to)
+	n.measureBugs(to)
 	n.measureUpkeep(to)
 	n.measureBackups(to)
 	n.measureRequests(to)

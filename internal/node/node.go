@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/relocate"
@@ -94,7 +95,7 @@ func newNode(cfg Config) *Node {
 		return n.client.PathOf(ctx, dir)
 	})
 	n.started, n.failure.cause = time.Now(), make(chan error, 1)
-	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.ctx, n.cancel = context.WithCancel(bug.NewContext(context.Background(), cfg.Bugs))
 	n.limits = &volumeLimits{ctx: n.ctx, stat: n.statVolume, local: n.replicas.localVolume}
 	n.tasks.attempts.event = n.events.add
 	return n
@@ -168,6 +169,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		n.background(n.tasks.searcher.Run)
 	}
 	n.background(n.watchReady)
+	n.background(n.watchStopped)
 	n.background(n.logWaiting)
 	n.background(n.reportDisks)
 	n.background(n.watchMinutes)

@@ -28,7 +28,9 @@ func (n *Node) Waiting() string {
 	}
 	facts := n.router.Facts()
 	me := clusterfacts.Node(facts, n.id)
-	if !n.enrolment.done.Load() {
+	// Without the coordinator a member can't enrol again, and an upgrade must still be able to bring a correction.
+	excused := n.dir.Identity().Recorded != "" && slices.Contains(n.replicas.stoppedGroups(), eggs.CDCGroup)
+	if !n.enrolment.done.Load() && !excused {
 		if why := n.noMajority(facts); why != "" {
 			if p := n.movedProblem(); p != nil {
 				return why + "; " + p.What + ": " + p.Doing
@@ -44,10 +46,10 @@ func (n *Node) Waiting() string {
 		}
 		return text
 	}
-	if me == nil || !me.Placed {
+	if !me.GetPlaced() && !excused {
 		return "replicas are being placed"
 	}
-	if n.protocol() < facts.Protocol && n.mayLag() == 0 { // its shards would refuse the newer verbs
+	if n.protocol() < facts.GetProtocol() && n.mayLag() == 0 { // its shards would refuse the newer verbs
 		return fmt.Sprintf("protocol %d of the cluster is not in use here yet", facts.Protocol)
 	}
 	for _, g := range facts.GetGroups() {
@@ -150,6 +152,9 @@ func (n *Node) mayLag() uint64 {
 // waitingFor returns what this node's replica of a group waits for, or "".
 func (n *Node) waitingFor(g *wire.PutReplicas) string {
 	id := eggs.GroupID(g.Group)
+	if n.replicas.isStopped(id) {
+		return ""
+	}
 	for _, l := range g.Learners { // a replica that is added later does not make a ready node unready
 		if l == uint64(n.id) && n.mayLag() == 0 {
 			return fmt.Sprintf("group %s is being copied here", id)

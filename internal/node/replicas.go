@@ -23,6 +23,8 @@ type replicas struct {
 	holders  lease.Streams // of the leases of all shards
 	changing chan struct{} // holds a token while replicas are started or deleted
 	catchUp  catchUp
+
+	lostToBugs atomic.Pointer[[]eggs.GroupID] // see stoppedGroups
 }
 
 func newReplicas() *replicas {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/blockd"
+	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
@@ -19,7 +20,8 @@ func (n *Node) scrubConfig() blockd.ScrubConfig {
 	}
 	return blockd.ScrubConfig{
 		Enabled: func() bool { return disksScrub(n.writes()) },
-		Shards:  n.client, Start: n.serving, Rate: n.cfg.ScrubRate, TestPause: n.cfg.TestScrubPause,
+		Stopped: func(s eggs.ShardID) bool { return slices.Contains(n.replicas.stoppedGroups(), s.Group()) },
+		Shards:  n.client, Start: n.serving, Rate: n.cfg.ScrubRate, TestPause: n.cfg.TestDisks.ScrubPause,
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/node/config"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -22,7 +23,7 @@ import (
 // TestDisksScrubThemselves: a corrupt block and a missing one that nobody reads are found by their disks, and rebuilt.
 func TestDisksScrubThemselves(t *testing.T) {
 	needs.Time(t)
-	n := startNode(t, Config{BlockServices: 4, TestBlockFiles: true, TestScrubPause: 2 * time.Millisecond})
+	n := startNode(t, Config{BlockServices: 4, TestDisks: config.TestDisks{BlockFiles: true, ScrubPause: 2 * time.Millisecond}})
 	damages := []func(string) error{os.Remove, func(path string) error { return os.Truncate(path, 5000) }}
 	bad := map[eggs.InodeID]uint64{}
 	for i, damage := range damages {

@@ -121,6 +121,7 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 	st.Check = id.Check
 	st.Notes = dataNotes(n.id.String()[:8], n.cfg.Data, n.replicas.host.LogHealth())
 	st.Notes = append(st.Notes, checkNotes(n.id.String()[:8], st.Disks)...)
+	st.Notes = append(st.Notes, n.holdNotes()...)
 	return st
 }
 
@@ -136,8 +137,8 @@ func (n *Node) cdcStat(c *cdc.CDC) *wire.CdcStatAnswer {
 
 // problems reports what is wrong, and what is being done about it.
 func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
-	var all []*wire.Problem
 	me := n.id.String()[:8]
+	all := n.bugProblems(me)
 	if st.Lineage.GetDrill() {
 		all = append(all, restore.DrillProblem())
 	}

@@ -15,11 +15,24 @@ func (n *Node) writes() uint32 { return wire.Writes(n.protocol()) }
 
 // announces returns the newest version that a node names to a cluster of a version; 0: to a new one. A cluster rises by
 // one version at a time, and its members refuse nodes that name more than the next one.
-func announces(cluster uint32) uint32 {
-	if cluster == 0 {
+func announces(cluster uint32, hold bool) uint32 {
+	switch {
+	case cluster == 0:
 		return wire.MaxVersion
+	case hold:
+		return cluster
 	}
 	return min(wire.MaxVersion, cluster+1)
+}
+
+// holdNotes says that this node keeps the cluster from its next version, if it does.
+func (n *Node) holdNotes() []string {
+	v := n.protocol()
+	if v == 0 || announces(v, n.cfg.HoldProtocol) == announces(v, false) {
+		return nil
+	}
+	return []string{fmt.Sprintf("node %s holds the cluster at protocol %d, so the upgrade can be rolled back; "+
+		"to finish it, restart the node without EGGS_HOLD_PROTOCOL", n.id.String()[:8], v)}
 }
 
 // followVersion takes the cluster's version from the facts and writes it into node.json, so that an older binary

@@ -70,7 +70,10 @@ func newSession(t *testing.T) *session {
 func (s *session) bash(output *os.File, args ...string) *exec.Cmd {
 	cmd := exec.Command("bash", args...)
 	cmd.Dir = s.dir
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + s.dir, "EGGS_SETTINGS=" + os.DevNull}
+	cmd.Env = []string{
+		"PATH=" + os.Getenv("PATH"), "HOME=" + s.dir, "EGGS_SETTINGS=" + os.DevNull,
+		programs.TracesVariable + "=" + os.Getenv(programs.TracesVariable),
+	}
 	cmd.Stdout, cmd.Stderr = output, output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	return cmd

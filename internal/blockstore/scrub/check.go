@@ -2,6 +2,7 @@ package scrub
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"eggsfs/eggs"
@@ -28,6 +29,16 @@ func (s *Scrubber) check(ctx context.Context, stopped eggs.Time) {
 	for len(search.watched) > 0 && backoff.Sleep(ctx, retryPause) {
 		search.followUp(ctx)
 	}
+}
+
+// isChecking reports whether the check has shards left that could answer. It must not hold up the upgrade that brings a
+// stopped one back.
+func (s *Scrubber) isChecking() bool {
+	left := s.unchecked.Load()
+	if left == nil || len(*left) == 0 {
+		return s.checking.Load()
+	}
+	return slices.ContainsFunc(*left, func(shard eggs.ShardID) bool { return !s.cfg.Stopped(shard) })
 }
 
 // wasRestart reports whether a scrubber that has stopped at a time, or else 0, was away for a planned restart.

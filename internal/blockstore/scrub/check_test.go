@@ -1,10 +1,12 @@
 package scrub
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/diskqueue"
 )
 
@@ -116,6 +118,27 @@ func TestFlappingDiskFinishesPasses(t *testing.T) {
 		serve(uptime)
 		if passes := serve(12 * time.Hour); passes != 2 {
 			t.Errorf("%d passes after the last dropout, want the interrupted one and another", passes)
+		}
+	})
+}
+
+// TestCheckPostponesStoppedShard: the check waited for a stopped shard, and so ok-to-stop refused the corrective upgrade.
+func TestCheckPostponesStoppedShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(3)
+		delete(w.intact, block(1))
+		var corrected atomic.Bool
+		stopped := func(s eggs.ShardID) bool { return s == block(1).Shard() && !corrected.Load() }
+		s, stop := start(Config{Disk: w, Shards: w, Queue: diskqueue.New(), Check: true, Stopped: stopped})
+		if time.Sleep(10 * time.Second); s.Status().Checking {
+			t.Error("the check waits for the stopped shard")
+		}
+		if corrected.Store(true); !s.Status().Checking {
+			t.Error("the shard counts as checked")
+		}
+		time.Sleep(10 * time.Second)
+		if stop(); !w.linked[block(1)] || s.Status().Checking {
+			t.Errorf("the missing block is marked: %v; %v", w.linked[block(1)], s.Status())
 		}
 	})
 }

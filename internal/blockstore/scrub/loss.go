@@ -20,6 +20,8 @@ const (
 	parallelShards = 8
 	// leaseTime is how long after it was written a leased block may still be added to a file, with a margin.
 	leaseTime = 3 * time.Minute
+	// stoppedKnown is how long a node that has just started needs to learn that a shard is stopped, with a margin.
+	stoppedKnown = 8 * time.Second
 	// certifyTime is how long an idle writer takes to certify a span that it has written, with a margin.
 	certifyTime = 15 * time.Second
 )
@@ -101,6 +103,9 @@ func (l *lossSearch) compareFully(ctx context.Context, left []eggs.ShardID) (unc
 			}
 			left = slices.DeleteFunc(left, func(shard eggs.ShardID) bool { return shard == c.shard })
 		})
+		if l.paced {
+			l.unchecked.Store(new(slices.Clone(left)))
+		}
 		if l.note(l.failure, err); err == nil {
 			pause = comparePause // a status that has asked a shard before its marks must still see the loss
 		}
@@ -131,6 +136,16 @@ func (l *lossSearch) compareEach(ctx context.Context, shards []eggs.ShardID, all
 	}
 	for _, shard := range shards {
 		group.Go(func() error {
+			if l.cfg.Stopped(shard) {
+				return nil
+			}
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			defer time.AfterFunc(stoppedKnown, func() {
+				if l.cfg.Stopped(shard) {
+					cancel()
+				}
+			}).Stop()
 			c := l.newComparison(shard)
 			c.all, c.paced = c.all || all, l.paced
 			if err := c.run(ctx); err != nil {

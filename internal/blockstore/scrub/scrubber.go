@@ -60,6 +60,9 @@ type Config struct {
 	Shards Shards
 	Logger *slog.Logger
 
+	// Stopped reports whether a bug has stopped a shard. A check comes back to it later. nil: never.
+	Stopped func(eggs.ShardID) bool
+
 	Check    bool // the disk is not new, so Run begins with a check
 	Returned bool // the disk has dropped out since its node started
 
@@ -84,7 +87,8 @@ type Scrubber struct {
 
 	blocks, bytes, bad, passes atomic.Uint64
 
-	checking atomic.Bool
+	checking  atomic.Bool
+	unchecked atomic.Pointer[[]eggs.ShardID] // what the check has left after its last round; nil during the first
 
 	saving sync.Mutex // held while the state is written
 
@@ -105,6 +109,9 @@ type failure struct {
 
 // New loads the state of a disk's scrub. Run continues it.
 func New(cfg Config) *Scrubber {
+	if cfg.Stopped == nil {
+		cfg.Stopped = func(eggs.ShardID) bool { return false }
+	}
 	s := &Scrubber{cfg: cfg, wake: make(chan struct{}, 1), loss: make(chan struct{}, 1), saved: time.Now()}
 	b, err := cfg.Disk.Load()
 	if err == nil {
@@ -131,7 +138,7 @@ func (s *Scrubber) Status() *wire.ScrubStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	oldest := s.state.oldest()
-	st := &wire.ScrubStatus{OldestNs: int64(oldest), Overdue: oldest > Overdue, Checking: s.checking.Load()}
+	st := &wire.ScrubStatus{OldestNs: int64(oldest), Overdue: oldest > Overdue, Checking: s.isChecking()}
 	for _, f := range []failure{s.comparing, s.reading, s.searching, s.checkFailure} {
 		if f.err != nil {
 			st.Error, st.Overdue = f.err.Error(), st.Overdue || time.Since(f.since) > maxFailing

@@ -219,20 +219,23 @@ func (r *Result) Leaderless() int {
 // groupsWithoutMajority reports groups without a majority or a leader, and returns the nodes that must be started.
 func (e *diagnosis) groupsWithoutMajority() (needed map[uint64]bool) {
 	needed = make(map[uint64]bool)
-	lost := 0 // groups that starting nodes cannot recover; missingReplicas reports them
+	lost := 0 // groups that starting nodes cannot recover; missingReplicas and reportStopped report them
+	replicas, groups := stoppedReplicas(e.Nodes), StoppedGroups(e.Nodes)
+	e.reportStopped(groups)
 	for _, g := range e.replicas() {
 		up := 0
 		for _, v := range g.Voters {
-			if e.up(v) && !slices.Contains(e.lacking[g.Group], v) {
+			if e.up(v) && !slices.Contains(e.lacking[g.Group], v) && !slices.Contains(replicas[g.Group], v) {
 				up++
 			}
 		}
-		if up > len(g.Voters)/2 || len(g.Voters) == 0 {
+		stopped := slices.Contains(groups, eggs.GroupID(g.Group))
+		if hasMajority := up > len(g.Voters)/2 && !stopped; hasMajority || len(g.Voters) == 0 {
 			continue
 		}
 		e.NoMajority++
 		e.Routes.Leaders[g.Group%eggs.Groups] = 0 // the leader may not have stepped down yet
-		if e.lostMajority(g) {
+		if stopped || e.lostMajority(g) {
 			lost++
 			continue
 		}

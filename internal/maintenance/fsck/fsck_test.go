@@ -57,7 +57,7 @@ func startWith(t testing.TB, filesOnly bool) *world {
 
 func (w *world) config() node.Config {
 	cfg := testnode.Config(w.data, 8)
-	cfg.TestBlockFiles = w.filesOnly
+	cfg.TestDisks.BlockFiles = w.filesOnly
 	return cfg
 }
 

@@ -16,6 +16,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
@@ -123,13 +124,23 @@ func (g *Collector) Run(ctx context.Context) {
 	defer early.Wait()
 	early.Go(func() { g.runEarlyThinning(ctx) })
 	for backoff.Sleep(ctx, g.cfg.Interval) {
-		r := g.round(ctx, g.cfg.Leads, g.refresh(ctx))
+		r := contain(ctx, func() Report { return g.round(ctx, g.cfg.Leads, g.refresh(ctx)) })
 		if r.Any() || r.Left > 0 || r.Failed > 0 {
 			g.log.Info("collection", "report", r.String())
 		}
 		g.notify(r)
 		g.failures.note(r, time.Now())
 	}
+}
+
+// contain returns the report of a round, which is one failure after a panic.
+func contain(ctx context.Context, round func() Report) (r Report) {
+	var t tally
+	if err := bug.Contain(ctx, func() error { r = round(); return nil }); err != nil {
+		t.fail(err)
+		return t.report()
+	}
+	return r
 }
 
 // notify sends an event when something was left, at most every ten minutes.
@@ -263,8 +274,7 @@ func (g *Collector) eachShard(ctx context.Context, takes func(eggs.ShardID) bool
 		}
 		if takes(shard) {
 			group.Go(func() error {
-				f(shard)
-				return nil
+				return bug.Contain(ctx, func() error { f(shard); return nil })
 			})
 		}
 	}

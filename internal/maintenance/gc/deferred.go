@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/wire"
 )
 
@@ -17,7 +18,7 @@ func (g *Collector) settleDeferred(ctx context.Context, shard eggs.ShardID, disk
 	var wg sync.WaitGroup
 	for _, disk := range disks {
 		if g.diskFact(ctx, disk).GetRetired() || !g.avoids(ctx, disk, t) {
-			wg.Go(func() { t.check(g.settleDisk(ctx, shard, disk, t)) })
+			wg.Go(func() { t.check(bug.Contain(ctx, func() error { return g.settleDisk(ctx, shard, disk, t) })) })
 		}
 	}
 	wg.Wait()

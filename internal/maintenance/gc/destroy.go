@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
@@ -64,9 +65,12 @@ func (g *Collector) destroyAll(ctx context.Context, ids []eggs.InodeID, t *tally
 			break
 		}
 		group.Go(func() error {
-			for _, d := range g.destroy(ctx, part, t) {
-				g.noteResult(d, t)
-			}
+			t.check(bug.Contain(ctx, func() error {
+				for _, d := range g.destroy(ctx, part, t) {
+					g.noteResult(d, t)
+				}
+				return nil
+			}))
 			return nil
 		})
 	}
@@ -100,7 +104,7 @@ func (g *Collector) destroy(ctx context.Context, ids []eggs.InodeID, t *tally) [
 		group.SetLimit(parallelChanges)
 		for _, d := range active {
 			group.Go(func() error {
-				d.err = g.advance(ctx, d, t)
+				d.err = bug.Contain(ctx, func() error { return g.advance(ctx, d, t) })
 				return nil
 			})
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
@@ -54,7 +55,13 @@ func (g *Collector) eraseSpans(ctx context.Context, files []*destruction, t *tal
 	}
 	var wg sync.WaitGroup
 	for _, erases := range byDisk {
-		wg.Go(func() { g.eraseOnDisk(ctx, erases, t) })
+		wg.Go(func() {
+			if err := bug.Contain(ctx, func() error { g.eraseOnDisk(ctx, erases, t); return nil }); err != nil {
+				for _, e := range erases {
+					e.err = err
+				}
+			}
+		})
 	}
 	wg.Wait()
 }

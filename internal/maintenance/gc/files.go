@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/wire"
 )
 
@@ -109,9 +110,11 @@ func removeFile(id eggs.InodeID) *wire.Verb {
 // CollectFiles destroys the due files of a shard ahead of Run's next round, which reports any failure.
 func (g *Collector) CollectFiles(ctx context.Context, shard eggs.ShardID) {
 	if g.cfg.Leads(shard) {
-		var due dueFiles
-		_, _ = g.transients(ctx, shard, &due, &g.ahead)
-		_ = g.destroyAll(ctx, due.take(1), &g.ahead)
+		_ = bug.Contain(ctx, func() error {
+			var due dueFiles
+			_, _ = g.transients(ctx, shard, &due, &g.ahead)
+			return g.destroyAll(ctx, due.take(1), &g.ahead)
+		})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/wire"
 )
 
@@ -45,13 +46,15 @@ func (s *sweep) finishLinks(ctx context.Context, listed eggs.ShardID, links []*w
 	group.SetLimit(parallelLinkShards)
 	for shard, links := range byShard {
 		group.Go(func() error {
-			for part := range slices.Chunk(links, batch) {
-				finished.Add(int64(s.finishBatch(ctx, listed, shard, part)))
-			}
-			return nil
+			return bug.Contain(ctx, func() error {
+				for part := range slices.Chunk(links, batch) {
+					finished.Add(int64(s.finishBatch(ctx, listed, shard, part)))
+				}
+				return nil
+			})
 		})
 	}
-	group.Wait()
+	s.tally.check(group.Wait())
 	return int(finished.Load())
 }
 

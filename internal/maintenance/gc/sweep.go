@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
@@ -122,7 +123,7 @@ func (s *sweep) visit(ctx context.Context, dir eggs.InodeID, early bool) error {
 		return err
 	}
 	h := &history{sweep: s, dir: dir, now: now, early: early}
-	return h.collect(ctx)
+	return bug.Contain(ctx, func() error { return h.collect(ctx) }) // a panic discards its unsent verbs
 }
 
 // now returns a group's time, by the clock of its leader. It is the same for all directories of a collection.

@@ -33,7 +33,7 @@ func (g *Collector) runEarlyThinning(ctx context.Context) {
 			continue
 		}
 		p := &earlyPass{sweep: newSweep(g, &tally{}, g.cfg.Leads), scanned: scanned}
-		r := p.run(ctx)
+		r := contain(ctx, func() Report { return p.run(ctx) })
 		if p.overBudget.Load() {
 			pause = earlyInterval
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -18,7 +19,7 @@ const minRedundantNodes = 3
 //
 // It returns "" for a cluster that is too small ever to allow a stop, since waiting would not help.
 func (v *View) MissingRedundancy(ctx context.Context) string {
-	return v.missingRedundancy(func() (eggs.Policies, error) { return v.client.Policies(ctx, eggs.Root) })
+	return v.missingRedundancy(func() (eggs.Policies, error) { return v.rootPolicies(ctx) })
 }
 
 func (v *View) missingRedundancy(rootPolicies func() (eggs.Policies, error)) string {
@@ -38,11 +39,11 @@ func (v *View) missingRedundancy(rootPolicies func() (eggs.Policies, error)) str
 		return ""
 	}
 	for _, id := range members {
-		if verdict, detail := v.majoritiesWithout([]uint64{id}); verdict != OK {
+		if verdict, detail := v.majoritiesWithout([]uint64{id}, true); verdict != OK {
 			return fmt.Sprintf("without node %s, %s", display.ShortID(id), detail)
 		}
 	}
-	if why := cmp.Or(filesAtRisk(v.status.Safety), v.uncheckedDisk(nil)); why != "" {
+	if why := cmp.Or(v.filesAtRisk(v.status.Safety), v.uncheckedDisk(nil)); why != "" {
 		return why
 	}
 	policies, err := rootPolicies()
@@ -59,12 +60,15 @@ func (v *View) missingRedundancy(rootPolicies func() (eggs.Policies, error)) str
 
 // filesAtRisk returns why the stop of a node might make a file unreadable, or "". Files that are unreadable already
 // don't count, as in CheckStop.
-func filesAtRisk(s *wire.Safety) string {
+func (v *View) filesAtRisk(s *wire.Safety) string {
+	least := eggs.Shards - len(slices.DeleteFunc(slices.Clone(v.stopped), func(g eggs.GroupID) bool {
+		return g == eggs.CDCGroup
+	}))
 	atRisk, unreadable := s.GetAtRisk().GetFiles(), s.GetLost().GetFiles()+s.GetUnavailable().GetFiles()
 	switch {
 	case atRisk > unreadable:
 		return display.Count(atRisk-unreadable, "file") + " would not survive the loss of a node: see 'eggs status'"
-	case s.GetShards() != eggs.Shards || s.GetIncomplete() > 0:
+	case int(s.GetShards()) < least || s.GetShards() > eggs.Shards || s.GetIncomplete() > 0:
 		return "the files at risk are not counted yet"
 	case s.GetReported() > 0:
 		return unverifiedText(s.GetReported())

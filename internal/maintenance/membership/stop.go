@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/repair"
@@ -53,15 +55,18 @@ func (r *StopReport) add(name string, verdict Verdict, detail string) {
 // CheckStop checks whether the cluster stays available if nodes are stopped together, given the nodes, disks and blocks
 // that are missing already. It returns an error only if permission is denied or ctx ends. countDegraded asks for
 // StopReport.Degraded in any case, which takes time in proportion to the files on the nodes.
+//
+// It ignores the groups that have lost their majority to a bug, or no corrected program could be installed.
 func (v *View) CheckStop(ctx context.Context, nodes []uint64, countDegraded bool) (*StopReport, error) {
 	r := &StopReport{}
-	verdict, detail := v.majoritiesWithout(nodes)
+	verdict, detail := v.majoritiesWithout(nodes, false)
 	r.add("metadata", verdict, detail)
 	majority := verdict != Refused
-	if v.status.NoMajority() { // the shards would be waited for
+	if v.awaitsNodes() { // the shards would be waited for
 		r.add("files", Unknown, "not counted, because some groups have no majority")
 		return r, nil
 	}
+	ctx = private.WithoutGroups(ctx, v.stopped)
 	if why := v.uncheckedDisk(nodes); why != "" && !countDegraded {
 		r.add("files", Unknown, why)
 	} else if !countDegraded && v.totalsAllowStop(ctx, nodes) {
@@ -73,7 +78,7 @@ func (v *View) CheckStop(ctx context.Context, nodes []uint64, countDegraded bool
 		r.add("writes", Refused, "would fail without a majority")
 		return r, nil
 	}
-	policy, err := v.client.Policies(ctx, eggs.Root)
+	policy, err := v.rootPolicies(ctx)
 	if err != nil {
 		r.add("writes", Unknown, "the root's policy could not be read: "+err.Error())
 		return r, nil
@@ -81,7 +86,24 @@ func (v *View) CheckStop(ctx context.Context, nodes []uint64, countDegraded bool
 	verdict, detail = v.writesWithout(nodes, policy.Span)
 	r.add("writes", verdict, detail)
 	r.Warnings = v.classWarnings(nodes)
+	if len(v.stopped) > 0 {
+		r.Warnings = append(r.Warnings, "ignored, since stopped by a bug: "+display.Count(len(v.stopped), "group"))
+	}
 	return r, nil
+}
+
+// awaitsNodes reports whether a group that no bug has stopped lacks its majority.
+func (v *View) awaitsNodes() bool {
+	verdict, _ := v.majoritiesWithout(nil, false)
+	return v.status.NoMajority() && (len(v.stopped) == 0 || verdict == Refused)
+}
+
+// rootPolicies reads the root's policies. If its shard is stopped, they are the cluster's default.
+func (v *View) rootPolicies(ctx context.Context) (eggs.Policies, error) {
+	if slices.Contains(v.stopped, eggs.Root.Shard().Group()) {
+		return eggs.Policies{Span: v.status.Spans}, nil
+	}
+	return v.client.Policies(ctx, eggs.Root)
 }
 
 // totalsAllowStop reports whether nodes is a single node, and the shards' totals show that every file survives the loss
@@ -94,7 +116,7 @@ func (v *View) totalsAllowStop(ctx context.Context, nodes []uint64) bool {
 		return false
 	}
 	counts, _, err := v.client.CountSafety(ctx, nil, gone)
-	return err == nil && filesAtRisk(counts) == ""
+	return err == nil && v.filesAtRisk(counts) == ""
 }
 
 // countFiles adds the check of the files that have blocks on the nodes.
@@ -130,22 +152,30 @@ func (v *View) uncheckedDisk(except []uint64) string {
 
 // majoritiesWithout checks that each group keeps a majority. While the voters of a group change, both the recorded ones
 // and those that its leader has must keep one.
-func (v *View) majoritiesWithout(nodes []uint64) (verdict Verdict, detail string) {
+//
+// If upgrading is set, a stopped replica counts as a voter if its node runs another program than the leader's: a
+// rolling update that has brought a correction replaces that node next.
+func (v *View) majoritiesWithout(nodes []uint64, upgrading bool) (verdict Verdict, detail string) {
 	type replica struct {
 		node  uint64
 		group uint32
 	}
 	voting := make(map[replica]bool) // of the nodes that stay
 	leaders := make(map[uint32]*wire.GroupStatus)
+	programs := make(map[uint32]string) // of the leaders
+	for _, n := range v.status.Nodes {
+		for _, g := range n.Groups {
+			if g.State == "leader" && g.Term >= leaders[g.Group].GetTerm() {
+				leaders[g.Group], programs[g.Group] = g, n.Version
+			}
+		}
+	}
 	for _, n := range v.status.Nodes {
 		damaged := slices.ContainsFunc(n.Problems, isDamage) // it may exit at any read
 		for _, g := range n.Groups {
-			leads := g.State == "leader"
-			if leads && g.Term >= leaders[g.Group].GetTerm() {
-				leaders[g.Group] = g
-			}
-			voting[replica{n.Id, g.Group}] = n.Ready && !damaged && !slices.Contains(nodes, n.Id) &&
-				(leads || g.State == "follower" && g.Leader != 0)
+			votes := g.State == "leader" || g.State == "follower" && g.Leader != 0
+			isNext := upgrading && g.State == health.StateStopped && n.Version != cmp.Or(programs[g.Group], n.Version)
+			voting[replica{n.Id, g.Group}] = n.Ready && !damaged && !slices.Contains(nodes, n.Id) && (votes || isNext)
 		}
 	}
 	recorded := make(map[uint32][]uint64)
@@ -154,6 +184,9 @@ func (v *View) majoritiesWithout(nodes []uint64) (verdict Verdict, detail string
 	}
 	failing, leaderless, example := 0, 0, ""
 	for group := range uint32(eggs.Groups) {
+		if slices.Contains(v.stopped, eggs.GroupID(group)) {
+			continue
+		}
 		if leaders[group] == nil {
 			leaderless++
 		}

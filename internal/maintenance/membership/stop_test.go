@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
 )
@@ -61,7 +62,7 @@ func TestMajoritiesWithout(t *testing.T) {
 	} {
 		v := threeNodes()
 		x.change(v)
-		if got, detail := v.majoritiesWithout(x.stop); got != x.want {
+		if got, detail := v.majoritiesWithout(x.stop, false); got != x.want {
 			t.Errorf("%s: %s (%s), want %s", x.name, got, detail, x.want)
 		}
 	}
@@ -131,8 +132,38 @@ func TestDamagedNodeIsNoVoter(t *testing.T) {
 	v := threeNodes()
 	v.status.Nodes[0].Problems = []*wire.Problem{{Code: "state-damaged"}}
 	for i, want := range []Verdict{OK, Refused} {
-		if got, detail := v.majoritiesWithout([]uint64{v.status.Nodes[i].Id}); got != want {
+		if got, detail := v.majoritiesWithout([]uint64{v.status.Nodes[i].Id}, false); got != want {
 			t.Errorf("node %d: %s (%s), want %s", i, got, detail, want)
+		}
+	}
+}
+
+// A group that bugs have taken its majority must not block the upgrade that corrects them. Any other group counts.
+func TestStoppedGroups(t *testing.T) {
+	stop := func(program string, nodes ...int) *View {
+		v := threeNodes()
+		for _, i := range nodes {
+			v.status.Nodes[i-1].Groups[7].State, v.status.Nodes[i-1].Version = health.StateStopped, program
+		}
+		v.status.Nodes[0].Version = "corrected"
+		return FromStatus(nil, v.status)
+	}
+	for _, x := range []struct {
+		name      string
+		view      *View
+		node      uint64
+		upgrading bool
+		want      Verdict
+	}{
+		{"the majority is lost", stop("", 1, 2), 3, false, OK},
+		{"the group needs the node", stop("corrected", 3), 2, false, Refused},
+		{"it has the stopped replica", stop("corrected", 3), 3, false, OK},
+		{"the probe, with one program", stop("corrected", 3), 2, true, Refused},
+		{"the probe, before the last node is upgraded", stop("old", 3), 2, true, OK},
+		{"ok-to-stop, at that time", stop("old", 3), 2, false, Refused},
+	} {
+		if got, detail := x.view.majoritiesWithout([]uint64{x.node}, x.upgrading); got != x.want {
+			t.Errorf("%s: %s (%s), want %s", x.name, got, detail, x.want)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
@@ -23,6 +24,7 @@ type View struct {
 	served     map[uint64]*wire.DiskStatus // the disks that a node serves
 	failed     map[uint64]*wire.DiskStatus // the disks that a node knows and does not serve
 	hosts      map[eggs.NodeID]string      // see Host
+	stopped    []eggs.GroupID              // see health.StoppedGroups
 }
 
 // Read returns the current view. It asks the nodes first, which answer even if there is no majority.
@@ -53,6 +55,7 @@ func FromStatus(c *client.Client, st *client.ClusterStatus) *View {
 	v := &View{
 		Facts: st.NewestFacts(), client: c, status: st, responding: map[uint64]*wire.NodeStatus{},
 		served: map[uint64]*wire.DiskStatus{}, failed: map[uint64]*wire.DiskStatus{},
+		stopped: health.StoppedGroups(st.Nodes),
 	}
 	for _, n := range st.Nodes {
 		v.responding[n.Id] = n

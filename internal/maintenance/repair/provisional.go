@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/bug"
 )
 
 const (
@@ -39,7 +40,7 @@ type parityUpgrader struct {
 // while leads reports true, which it should on one node at a time. Two nodes at once waste work and do no harm. The
 // work is done by this node's worker, and yields to the scheduler's repairs.
 func (sc *Scheduler) UpgradeParity(ctx context.Context, w *Worker, c *client.Client, leads func() bool) {
-	backoff.Every(ctx, sc.cfg.Interval, (&parityUpgrader{sched: sc, worker: w, c: c, leads: leads}).poll)
+	backoff.Every(ctx, sc.cfg.Interval, bug.Job((&parityUpgrader{sched: sc, worker: w, c: c, leads: leads}).poll))
 }
 
 // poll counts provisional files when that is due, and walks the tree if there are any.

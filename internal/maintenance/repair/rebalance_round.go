@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
@@ -88,7 +89,7 @@ func (x *rebalanceRound) run(ctx context.Context) {
 			misses: max(roundMisses, min(x.r.misses, maxMisses/len(sources))), rounding: x.r.rnd.Float64(),
 		}
 		group.Go(func() error {
-			err := d.run(ctx)
+			err := bug.Contain(ctx, func() error { return d.run(ctx) })
 			x.mu.Lock()
 			defer x.mu.Unlock()
 			if err != nil && ctx.Err() == nil {

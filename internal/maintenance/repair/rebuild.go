@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/maintenance/clusterfacts"
 )
 
@@ -223,7 +224,7 @@ func (r *round) scanAll(ctx context.Context, cancel func(), p pass) {
 			r.postpone(p, s) // it may be led here again before refresh notices
 			continue
 		}
-		if err := r.scan(ctx, p, s, &listings); err != nil {
+		if err := bug.Contain(ctx, func() error { return r.scan(ctx, p, s, &listings) }); err != nil {
 			r.postpone(p, s)
 			r.update(func() {
 				r.err = cmp.Or(r.err, err)
@@ -272,7 +273,8 @@ func (r *round) scan(ctx context.Context, p pass, shard eggs.ShardID, listings *
 		if r.due(c, p) {
 			f := r.fileBegan(c, p)
 			listings.Go(func() error {
-				f.list(ctx, c)
+				defer f.end(ctx)
+				f.fail(bug.Contain(ctx, func() error { f.list(ctx, c); return nil }))
 				return nil
 			})
 		}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
@@ -118,7 +119,7 @@ func (r *round) indexes(ctx context.Context, p pass, shard eggs.ShardID) []*inde
 func (r *round) candidates(ctx context.Context, p pass, shard eggs.ShardID) iter.Seq2[candidate, error] {
 	return func(yield func(candidate, error) bool) {
 		for all := r.indexes(ctx, p, shard); ; {
-			if err := refill(all, min(1+r.sched.window()/8, parallelCounts)); err != nil {
+			if err := refill(ctx, all, min(1+r.sched.window()/8, parallelCounts)); err != nil {
 				yield(candidate{}, err)
 				return
 			}
@@ -136,15 +137,16 @@ func (r *round) candidates(ctx context.Context, p pass, shard eggs.ShardID) iter
 }
 
 // refill fetches the next page of each index that has no files left.
-func refill(all []*index, parallel int) error {
+func refill(ctx context.Context, all []*index, parallel int) error {
 	var group errgroup.Group
 	group.SetLimit(parallel)
 	for _, x := range all {
 		if len(x.files) > 0 || x.end {
 			continue
 		}
-		group.Go(func() (err error) {
-			if x.files, x.end, err = x.fetch(x.after); len(x.files) == 0 {
+		group.Go(func() error {
+			err := bug.Contain(ctx, func() (err error) { x.files, x.end, err = x.fetch(x.after); return err })
+			if len(x.files) == 0 {
 				x.end = true
 			} else {
 				x.after = x.files[len(x.files)-1]

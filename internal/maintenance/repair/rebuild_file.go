@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/maintenance/clusterfacts"
 )
 
@@ -35,7 +36,6 @@ type fileRepair struct {
 // list starts the repair of the file's spans that belong to the pass. They run concurrently, also after it returns.
 func (f *fileRepair) list(ctx context.Context, c candidate) {
 	r, sc := f.r, f.r.sched
-	defer f.end(ctx)
 	disks, least := c.filter(f.pass)
 	unseen := maps.Clone(f.confirmed)
 	for s, err := range spansOn(ctx, sc.c, f.file, disks, least) {
@@ -63,7 +63,7 @@ func (f *fileRepair) list(ctx context.Context, c candidate) {
 		r.tasks.Go(func() {
 			defer r.gate.leave()
 			defer f.end(ctx)
-			f.fail(f.span(ctx, s))
+			f.fail(bug.Contain(ctx, func() error { return f.span(ctx, s) }))
 		})
 	}
 	if disks == nil { // the file has these blocks no more

@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
@@ -158,12 +159,12 @@ func (sc *Scheduler) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	// A round can take hours, and the status must learn of damage meanwhile.
-	wg.Go(func() { backoff.Every(ctx, sc.cfg.Interval, sc.verifyReports) })
+	wg.Go(func() { backoff.Every(ctx, sc.cfg.Interval, bug.Job(sc.verifyReports)) })
 	optional := func(poll func(context.Context)) {
 		wg.Go(func() {
 			backoff.Every(ctx, sc.cfg.Interval, func(ctx context.Context) {
 				if !sc.cfg.Held() {
-					poll(ctx)
+					bug.Job(poll)(ctx)
 				}
 			})
 		})
@@ -180,7 +181,7 @@ func (sc *Scheduler) Run(ctx context.Context) {
 func (sc *Scheduler) runRounds(ctx context.Context) {
 	for next := sc.cfg.Interval; backoff.Sleep(ctx, next); {
 		r := &round{sched: sc, takes: sc.shards.Leads}
-		if err := r.run(ctx); err != nil && ctx.Err() == nil {
+		if err := bug.Contain(ctx, func() error { return r.run(ctx) }); err != nil && ctx.Err() == nil {
 			sc.log.Info("repair", "err", err)
 		}
 		sc.waiting.settle(r)
@@ -249,7 +250,7 @@ func (sc *Scheduler) eachSpan(
 ) error {
 	for s, err := range spansBetween(ctx, sc.c, id, first, last) {
 		if err == nil {
-			err = f(s)
+			err = bug.Contain(ctx, func() error { return f(s) })
 		}
 		if fileGone(err) {
 			return nil

@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
@@ -25,7 +26,14 @@ const workerStall = time.Minute
 // Serve does what a shard's leader asks of this node: it gives a span new blocks. It reads the span itself, so a
 // request that is repeated or outdated costs one query. The error, of Kind Busy, means that the work was not begun;
 // all others are in the reply.
-func (w *Worker) Serve(ctx context.Context, q *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error) {
+func (w *Worker) Serve(ctx context.Context, q *wire.ReplaceBlocks) (reply *wire.ReplaceBlocksReply, err error) {
+	if caught := bug.Contain(ctx, func() error { reply, err = w.serve(ctx, q); return nil }); caught != nil {
+		return &wire.ReplaceBlocksReply{Error: wire.ErrorOf(caught)}, nil
+	}
+	return reply, err
+}
+
+func (w *Worker) serve(ctx context.Context, q *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error) {
 	ctx, cancel := progress.WithTimeout(ctx, workerStall)
 	defer cancel()
 	s, r, release, err := w.admit(ctx, q)

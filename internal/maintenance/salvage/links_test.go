@@ -148,7 +148,7 @@ func testLinksWithShardBehind(t *testing.T, ofX removal) {
 func linkFaults(t *testing.T, log []entry, dir eggs.InodeID) []*wire.Fault {
 	replay, closeStore := survivor(t, log)
 	defer closeStore()
-	s, err := Open(replay)
+	s, err := Open(replay, nil)
 	require.NoError(t, err)
 	faults := s.Faults
 	for _, shard := range []eggs.ShardID{dir.Shard(), eggs.Root.Shard()} {

@@ -1,7 +1,10 @@
 package salvage
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -9,6 +12,7 @@ import (
 
 	"eggsfs/cdc"
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/maintenance/fsck"
 	"eggsfs/internal/raft/statestore"
@@ -30,13 +34,15 @@ type State struct {
 	Faults []*wire.Fault // where shards disagree
 
 	Dropped []cdc.DroppedSnapshot
+	Refused []string // the steps of unfinished transactions at which a shard has panicked
 
 	groups   [eggs.Groups]*statestore.Group
 	machines [eggs.Groups]statestore.Editable
 }
 
-// Open replays all groups and reconciles the coordinator with the shards.
-func Open(replay Replay) (*State, error) {
+// Open replays all groups and reconciles the coordinator with the shards. A step of an unfinished transaction counts as
+// refused if bugs, which may be nil, catches a panic in it.
+func Open(replay Replay, bugs *bug.Log) (*State, error) {
 	s, machine := &State{}, cdc.NewMachine()
 	s.machines[eggs.CDCGroup].Machine = machine
 	var err error
@@ -64,7 +70,7 @@ func Open(replay Replay) (*State, error) {
 		cdc.DropFinished(tx, oldest)
 		cdc.DropClaimed(tx, s.hasName())
 	})
-	if err := s.drain(machine); err != nil {
+	if err := s.drain(machine, bugs); err != nil {
 		return nil, err
 	}
 	shards, owners := s.surveyShards()
@@ -97,12 +103,14 @@ func (s *State) View(g eggs.GroupID) statestore.View { return s.groups[g].View()
 func (s *State) Edit(g eggs.GroupID, f func(statestore.Tx)) { s.machines[g].Edit(s.groups[g], f) }
 
 // drain runs the coordinator's engine until all transactions have ended.
-func (s *State) drain(machine *cdc.Machine) error {
+func (s *State) drain(machine *cdc.Machine, bugs *bug.Log) error {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
-	l := &local{ctx: ctx, groups: &s.groups, version: wire.Writes(s.Facts.Protocol), now: s.Time}
-	defer l.engine.Wait()
-	defer cancel()
-	return cdc.New(cdc.Config{Group: l, Machine: machine, Shards: l, Clock: l.clock, Offline: true}).Drain(ctx)
+	l := &local{ctx: ctx, groups: &s.groups, version: wire.Writes(s.Facts.Protocol), now: s.Time, bugs: bugs}
+	err := cdc.New(cdc.Config{Group: l, Machine: machine, Shards: l, Clock: l.clock, Offline: true}).Drain(ctx)
+	cancel()
+	l.engine.Wait()
+	s.Refused = l.refused
+	return cmp.Or(l.hung, err)
 }
 
 // local implements cdc.Group and cdc.Shards by applying entries directly.
@@ -111,22 +119,21 @@ type local struct {
 	version uint32
 	now     eggs.Time
 	engine  sync.WaitGroup
+	bugs    *bug.Log
 
-	mu     sync.Mutex // held while an entry is applied
-	groups *[eggs.Groups]*statestore.Group
+	mu      sync.Mutex // held while an entry is applied
+	groups  *[eggs.Groups]*statestore.Group
+	refused []string
+	hung    error // a step has not returned
 }
 
 func (l *local) clock() eggs.Time { return l.now }
 
-func (l *local) apply(g eggs.GroupID, data []byte) any {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.groups[g].Append(data)
-}
-
 // Propose implements cdc.Group.
 func (l *local) Propose(_ context.Context, data []byte) (any, error) {
-	return l.apply(eggs.CDCGroup, data), nil
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.groups[eggs.CDCGroup].Append(data), nil
 }
 
 // Read implements cdc.Group.
@@ -143,11 +150,41 @@ func (l *local) OnLead(f func(context.Context)) { l.engine.Go(func() { f(l.ctx) 
 
 // Do implements cdc.Shards. A step needs nothing from a leader but the time, as no client holds a lease.
 func (l *local) Do(_ context.Context, r *wire.ShardRequest) (*wire.ShardReply, error) {
+	if len(r.Steps) == 0 {
+		return l.step(r)
+	}
+	all := &wire.ShardReply{}
+	for _, step := range r.Steps { // one by one, so that a bug refuses only its own
+		reply, err := l.step(step)
+		if err != nil {
+			return nil, err
+		}
+		all.Steps = append(all.Steps, reply)
+	}
+	return all, nil
+}
+
+func (l *local) step(r *wire.ShardRequest) (*wire.ShardReply, error) {
 	data, err := (&wire.ShardEntry{Clock: int64(l.now), Version: l.version, Request: r}).MarshalVT()
 	if err != nil {
 		return nil, err
 	}
-	return l.apply(eggs.GroupID(r.Shard), data).(*wire.ShardReply), nil
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.hung != nil {
+		return nil, l.hung
+	}
+	reply, err := l.groups[r.Shard].TryAppend(data, l.bugs)
+	if err == nil {
+		return reply.(*wire.ShardReply), nil
+	}
+	what := fmt.Sprintf("a step of transaction %d in group %d: %v", r.Fence.GetTransaction(), r.Shard, err)
+	if errors.Is(err, statestore.ErrHung) {
+		l.hung = eggs.E("salvage.Open", eggs.Timeout, what+"; restore the last backup instead")
+		return nil, l.hung
+	}
+	l.refused = append(l.refused, what)
+	return &wire.ShardReply{Error: wire.ErrorOf(&eggs.Error{Kind: eggs.Invalid, Err: err})}, nil
 }
 
 // surveyShards returns what the shards say about each other, and the owner of each directory.

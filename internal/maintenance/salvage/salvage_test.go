@@ -101,7 +101,7 @@ func history(t *testing.T) (log []entry) {
 func salvaged(t *testing.T, log []entry) (faults []*wire.Fault) {
 	replay, closeStore := survivor(t, log)
 	defer closeStore()
-	s, err := Open(replay)
+	s, err := Open(replay, nil)
 	require.NoError(t, err)
 	view := s.groups[eggs.CDCGroup].View()
 	defer view.Close()

@@ -111,7 +111,7 @@ func TestSalvagedSnapshots(t *testing.T) {
 			}})
 			replay, closeStore := survivor(t, s.log)
 			defer closeStore()
-			state, err := Open(replay)
+			state, err := Open(replay, nil)
 			require.NoError(t, err)
 			var dropped []string
 			for _, d := range state.Dropped {

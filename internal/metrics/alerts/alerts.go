@@ -84,9 +84,33 @@ func verdictAlerts() []Alert {
 
 // All returns the alerts, the worst first. What follows from a cause that has an alert of its own raises no other.
 func All() []Alert {
-	return slices.Concat(causeAlerts(), spaceAlerts(), redundancyAlerts(), mirrorAlerts(),
+	return slices.Concat(bugAlerts(), causeAlerts(), spaceAlerts(), redundancyAlerts(), mirrorAlerts(),
 		[]Alert{snapshotAlert(), volumeAlert()},
 		verdictAlerts())
+}
+
+// bugAlerts are about the panics and hangs that nodes have survived.
+func bugAlerts() []Alert {
+	stopped := fmt.Sprintf("max by (job, group, entry, function) (%s)", metrics.ReplicaStopped)
+	const what = "group {{ $labels.group }} at entry {{ $labels.entry }}, in {{ $labels.function }}."
+	return []Alert{
+		{
+			"EggsGroupStopped", "critical", "1m",
+			fmt.Sprintf("%s\nand on (job) max by (job) (%s) > 0", stopped, metrics.GroupsStopped),
+			"A bug has stopped " + what, "group-stopped",
+		},
+		{
+			"EggsReplicaStopped", "warning", "5m",
+			stopped + unlessFiring(`alertname="EggsGroupStopped"`),
+			"A bug has stopped a replica of " + what, "group-stopped",
+		},
+		{
+			"EggsBug", "warning", "10m",
+			fmt.Sprintf("%s(increase(%s[1h])) > 0", sum, metrics.Bugs) +
+				unlessFiring(`alertname=~"Eggs(Group|Replica)Stopped"`),
+			"Work has failed because of a bug: 'eggs status' names the function.", "bug-report",
+		},
+	}
 }
 
 // mirrorAlerts are about the second site, whichever node leads the coordinator. An abandoned snapshot does not make the
@@ -215,10 +239,12 @@ func spaceAlerts() []Alert {
 func causeAlerts() []Alert {
 	noMajority := fmt.Sprintf("(%s(%s) < %d and max by (job) (%s) > 0)", sum, metrics.GroupsLed, eggs.Groups,
 		metrics.Leaderless)
+	onlyStopped := fmt.Sprintf("%s(%s) + max by (job) (%s) >= %d", sum, metrics.GroupsLed, metrics.GroupsStopped,
+		eggs.Groups)
 	return []Alert{
 		{
 			"EggsNoMajority", "critical", "1m",
-			noMajority + "\nor " + noNodeAnswers(),
+			"(" + noMajority + "\nunless " + onlyStopped + ")\nor " + noNodeAnswers(),
 			"Directories can't be used: too few nodes are up, or none.", "no-majority",
 		},
 		{

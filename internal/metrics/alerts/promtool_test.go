@@ -139,7 +139,16 @@ func lastingScenarios() []scenario {
 	for _, disk := range []string{"1", "2"} {
 		full.with(at(metrics.DiskFree, "a", disk), zero, at(metrics.DiskCapacity, "a", disk), "1e12"+steady)
 	}
+	stopped := func(led, groups string) world {
+		return node("2", at(metrics.ReplicaStopped, "a", "17", "99", "raftshard.f"), one, at(metrics.Bugs, "a"), "0x170 1x10",
+			at(metrics.GroupsLed, "a"), led+steady, at(metrics.GroupsStopped, "a"), groups+steady,
+			at(metrics.Leaderless, "a"), one)
+	}
 	return []scenario{
+		{"a group is stopped", stopped("256", "1"), fire("EggsGroupStopped")},
+		{"others have no majority, too", stopped("100", "1"), fire("EggsGroupStopped", "EggsNoMajority")},
+		{"one replica is stopped", stopped("257", "0").all(metrics.Health, one), fire("EggsReplicaStopped")},
+		{"a query keeps panicking", node("1", at(metrics.Bugs, "a"), each(1)), fire("EggsBug")},
 		{
 			"a second cluster is down since Prometheus started",
 			node("0", `up{job="eggsfs-b",instance="x"}`, zero), fire("EggsNoMajority"),

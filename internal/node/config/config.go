@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
@@ -94,8 +95,6 @@ type Config struct {
 	// only and needs UnsafeTestKnobs.
 	TestClockFile   string
 	UnsafeTestKnobs bool
-	// TestBlockFiles gives small blocks a file each, for tests that remove blocks behind the node's back.
-	TestBlockFiles bool
 	// TestMaxConns replaces the limit of RPC connections, which follows from the limit of open files.
 	TestMaxConns int
 	TestDisks    TestDisks
@@ -103,8 +102,6 @@ type Config struct {
 	// ScrubRate is how many bytes/s the node's disks read together to find rot; negative: no limit. By default each
 	// disk finds its rate: see package scrub.
 	ScrubRate int64
-	// TestScrubPause replaces the pauses of the disks' scrubs.
-	TestScrubPause time.Duration
 
 	// BackupDir is the directory for automatic backups, BackupsAuto or BackupsOff. A shorter interval loses less in a
 	// restore; each backup reads all metadata.
@@ -114,6 +111,11 @@ type Config struct {
 
 	// Fatal ends the process when going on would not be safe. Default: panic.
 	Fatal func(error)
+	// Bugs contains panics where that is safe. Only the program sets it, so that any panic fails a test.
+	Bugs *bug.Log
+
+	// HoldProtocol keeps the cluster at its protocol version, so that the previous release can be started again.
+	HoldProtocol bool
 }
 
 // Validate fills in defaults. It fails with Kind Invalid when the settings can't work.
@@ -246,4 +248,8 @@ type TestDisks struct {
 	Space func(*wire.DiskStatus)
 	// Fault is blockd.Config.TestFault.
 	Fault func(disk, op string) error
+	// BlockFiles gives small blocks a file each, for tests that remove blocks behind the node's back.
+	BlockFiles bool
+	// ScrubPause replaces the pauses of the disks' scrubs.
+	ScrubPause time.Duration
 }

@@ -27,26 +27,31 @@ const (
 	limit  = 3
 	window = 24 * time.Hour
 
+	exitEvery = time.Hour // a node that exits more often for a stopped replica would do more harm than good
+
 	ofNode = 0 // in place of a disk's id
 )
 
-// Record has the recent outages. One goroutine updates it, and any may call Warnings.
+// Record has the recent outages. One goroutine updates it, and any may call Warnings and ClaimExit.
 type Record struct {
 	path   string
 	opened map[uint64]int64 // by the disks that were served at the last call of Observe
 
-	mu     sync.Mutex // held to change stored, but not to save it
+	saving sync.Mutex
+	mu     sync.Mutex // held to use stored, but not to save it
 	stored struct {
 		Running bool                   `json:"running"`
-		Times   map[uint64][]eggs.Time `json:"times"` // by disk; only the last ones
+		Times   map[uint64][]eggs.Time `json:"times"`            // by disk; only the last ones
+		Exited  eggs.Time              `json:"exited,omitempty"` // see ClaimExit
 	}
 }
 
 // Start loads the record, and counts an outage of the node unless its last run has called Stop.
 func (r *Record) Start(dataDir string, now eggs.Time) error {
-	r.path = filepath.Join(dataDir, "outages.json")
-	b, err := os.ReadFile(r.path)
+	path := filepath.Join(dataDir, "outages.json")
+	b, err := os.ReadFile(path)
 	r.mu.Lock()
+	r.path = path
 	if err == nil && json.Unmarshal(b, &r.stored) != nil { // a crash has cut it
 		r.stored.Running = true
 	}
@@ -64,8 +69,25 @@ func (r *Record) Start(dataDir string, now eggs.Time) error {
 
 // Stop records a planned stop.
 func (r *Record) Stop() error {
+	r.mu.Lock()
 	r.stored.Running = false
+	r.mu.Unlock()
 	return r.save()
+}
+
+// ClaimExit reports whether the node may exit in order to start a stopped replica again, and records that it does.
+func (r *Record) ClaimExit(now eggs.Time) (bool, error) {
+	r.mu.Lock()
+	allowed := r.path != "" && time.Duration(now-r.stored.Exited).Abs() >= exitEvery
+	if allowed {
+		r.stored.Exited = now
+	}
+	r.mu.Unlock()
+	if !allowed {
+		return false, nil
+	}
+	err := r.save()
+	return err == nil, err
 }
 
 // Observe counts the disks that have failed since the last call, even if they have been opened again.
@@ -102,7 +124,11 @@ func (r *Record) recent(id uint64, now eggs.Time) []eggs.Time {
 }
 
 func (r *Record) save() error {
+	r.saving.Lock()
+	defer r.saving.Unlock()
+	r.mu.Lock()
 	b, err := json.Marshal(r.stored)
+	r.mu.Unlock()
 	if err == nil {
 		err = os.WriteFile(r.path+".new", b, 0o600)
 	}

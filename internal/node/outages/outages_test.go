@@ -48,3 +48,19 @@ func TestWarnings(t *testing.T) {
 		}
 	}
 }
+
+// The limit must outlast the exit that it allows.
+func TestClaimExitHourly(t *testing.T) {
+	dir, began := t.TempDir(), eggs.TimeOf(time.Now())
+	for _, c := range []struct {
+		after time.Duration
+		want  bool
+	}{{0, true}, {59 * time.Minute, false}, {61 * time.Minute, true}, {62 * time.Minute, false}} {
+		var r Record
+		now := began + eggs.Time(c.after)
+		require.NoError(t, r.Start(dir, now))
+		if got, err := r.ClaimExit(now); got != c.want || err != nil {
+			t.Errorf("after %v: %v, %v", c.after, got, err)
+		}
+	}
+}

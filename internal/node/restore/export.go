@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/node/config"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/raft/raftgroup"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 
@@ -23,7 +24,7 @@ type Exported struct {
 	backup.Totals
 	Faults []string // where shards disagree, because the node had missed a part of a transaction
 
-	Dropped []string // the named snapshots that the node may not have completely, each with the reason
+	Dropped []string // incomplete named snapshots, and entries that can't be applied, each with the reason
 }
 
 // Export writes a backup of the metadata in the data directory of a stopped node, which must have a replica of every
@@ -32,14 +33,18 @@ func Export(cfg config.Config, file string) (*Exported, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	out, err := export(&cfg, file)
+	hung := map[eggs.GroupID]uint64{}
+	out, err := export(&cfg, file, hung)
+	for errors.Is(err, statestore.ErrHung) {
+		out, err = export(&cfg, file, hung)
+	}
 	if err != nil {
 		return nil, &eggs.Error{Op: "node.Export", Name: cfg.Data, Err: err}
 	}
 	return out, nil
 }
 
-func export(cfg *config.Config, file string) (*Exported, error) {
+func export(cfg *config.Config, file string, hung map[eggs.GroupID]uint64) (*Exported, error) {
 	id, err := datadir.Load(cfg.Data)
 	if err != nil {
 		return nil, err
@@ -72,7 +77,8 @@ func export(cfg *config.Config, file string) (*Exported, error) {
 		return nil, err
 	}
 	defer replicas.Close()
-	state, err := salvage.Open(replicas.Replay)
+	replicas.Bugs, replicas.Hung = cfg.Bugs, hung
+	state, err := salvage.Open(replicas.Replay, cfg.Bugs)
 	if errors.Is(err, eggs.NotExist) {
 		return nil, fmt.Errorf("a replica is empty, so restore the last backup instead: %w", err)
 	} else if err != nil {
@@ -81,7 +87,7 @@ func export(cfg *config.Config, file string) (*Exported, error) {
 	if complete := eggs.Groups - learning(state.Facts, id.NodeID()); complete < eggs.Groups {
 		return nil, incompleteReplicas(complete)
 	}
-	out := &Exported{}
+	out := &Exported{Dropped: slices.Concat(replicas.Omitted, state.Refused)}
 	for _, f := range state.Faults {
 		out.Faults = append(out.Faults, f.Text)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -26,6 +27,9 @@ type Config struct {
 	// Fatal is called when this node can no longer guarantee durability, since a write to its log failed or its store
 	// is corrupt. The node must end. nil: panic.
 	Fatal func(error)
+
+	// Bugs lets a panic or a hang in Machine.Apply stop only that replica. nil: they end the node.
+	Bugs *bug.Log
 
 	// Event receives events for the operator. level is "info" or "warn".
 	Event func(level, text string)

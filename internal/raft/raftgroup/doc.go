@@ -72,6 +72,13 @@
 //
 // The node takes no leaderships until its log has worked for stallQuarantine. No stall ends the process.
 //
+// # Stopped replicas
+//
+// With Config.Bugs, a panic in Machine.Apply stops that replica, and nothing of its batch is written. So does an entry
+// that stays in the machine for LongStall, outside the store. The replica then neither leads, votes nor stores entries:
+// for its peers it does not exist. No entry is skipped and nothing is recorded, so the next start tries again, and a
+// corrected program continues. It stays among Host.Groups, since a voter without a replica would be replaced.
+//
 // # Connections
 //
 // A node dials the members of its groups and the nodes that SetMesh names: its requests go out on that connection,

@@ -28,7 +28,7 @@ type failover struct {
 // to be called again, or 0.
 func (mon *monitor) runFailover(g *Group, now int64) int64 {
 	v := &mon.failovers[g.id]
-	if g.raft.State() == raft.Leader {
+	if g.raft.State() == raft.Leader || g.Stopped() != nil {
 		*v = failover{}
 		return 0
 	}

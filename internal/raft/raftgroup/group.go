@@ -39,6 +39,9 @@ type Group struct {
 	cachedMembers atomic.Pointer[members]
 	pipelines     atomic.Pointer[[]*pipeline] // open ones; replaced under mu
 
+	stop     atomic.Pointer[Stop]
+	shutdown func() raft.Future // raft's, called once: only the first call's future waits
+
 	change sync.Mutex // one change of members or leadership at a time
 
 	mu        sync.Mutex
@@ -52,10 +55,16 @@ type Group struct {
 
 	nextCheck *termCheck // of the next read round; guarded by the batcher's mu
 
-	moveAfter  int64         // when the leadership may be moved again; the monitor's own
-	stuckAfter int64         // when replication may be resumed again; the monitor's own
-	stuckWait  time.Duration // and how long after that; the monitor's own
-	stall      stall         // the monitor's own
+	watch groupWatch
+}
+
+// groupWatch is what the monitor keeps about a group.
+type groupWatch struct {
+	moveAfter  int64         // when the leadership may be moved again
+	stuckAfter int64         // when replication may be resumed again
+	stuckWait  time.Duration // and how long after that
+	stall      stall
+	hang       hang
 }
 
 func openGroup(h *Host, id eggs.GroupID, m statestore.Machine) (*Group, error) {
@@ -69,7 +78,8 @@ func openGroup(h *Host, id eggs.GroupID, m statestore.Machine) (*Group, error) {
 	g.done = g.ctx.Done()
 	g.trans = &transport{host: h, group: g, id: id, consumer: make(chan raft.RPC, maxConsumer)}
 	log := &leaderLog{LogStore: rep.log, g: g}
-	g.raft, err = raft.NewRaft(h.raftConfig(id), &applier{rep.state, g}, log, rep.log, rep.state, g.trans)
+	g.shutdown = sync.OnceValue(func() raft.Future { return g.raft.Shutdown() })
+	g.raft, err = raft.NewRaft(h.raftConfig(id), &applier{Group: rep.state, g: g}, log, rep.log, rep.state, g.trans)
 	log.raft.Store(g.raft)
 	if err != nil {
 		g.cancel()
@@ -120,7 +130,9 @@ func (g *Group) requestRefresh() {
 // close stops raft. What was proposed and not answered ends Indeterminate.
 func (g *Group) close() {
 	g.cancel()
-	_ = g.raft.Shutdown().Error()
+	if done := g.shutdown(); !g.Hangs() {
+		_ = done.Error()
+	}
 	g.refresh()
 }
 
@@ -171,6 +183,8 @@ func (g *Group) Status() *wire.GroupStatus {
 		s.Learners = append(s.Learners, uint64(n))
 	}
 	switch state := g.state(); {
+	case g.Stopped() != nil:
+		s.State, s.Applied = "stopped", s.Changed
 	case state == raft.Leader:
 		s.State = "leader"
 		s.Leader = uint64(g.host.cfg.Node)

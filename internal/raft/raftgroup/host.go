@@ -241,6 +241,9 @@ func (h *Host) Drop(id eggs.GroupID) error {
 		return err
 	}
 	defer h.release(id)
+	if g := h.Group(id); g != nil && g.Hangs() {
+		return &eggs.Error{Op: op, Name: id.String(), Kind: eggs.InUse, Err: g.Stopped().Bug}
+	}
 	g := h.groups[id].Swap(nil)
 	if g == nil {
 		return &eggs.Error{Op: op, Name: id.String(), Kind: eggs.NotExist}

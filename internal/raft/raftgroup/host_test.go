@@ -34,7 +34,13 @@ func inBubble(t *testing.T, f func(*testing.T)) {
 type kvMachine struct{ held *gate }
 
 // gate stops a kvMachine. It is no mutex, since the fake clock stands still while a goroutine waits for one.
-type gate struct{ opened atomic.Pointer[chan struct{}] }
+type gate struct {
+	opened atomic.Pointer[chan struct{}]
+
+	// See meet.
+	hangs atomic.Pointer[chan struct{}]
+	buggy atomic.Bool
+}
 
 func (g *gate) shut() (open func()) {
 	opened := make(chan struct{})
@@ -48,6 +54,7 @@ func (m kvMachine) Apply(tx statestore.Tx, e statestore.Entry) any {
 	}
 	k, v, _ := strings.Cut(string(e.Data), "=")
 	tx.Set([]byte(k), []byte(v))
+	m.held.meet(k)
 	return e.Index
 }
 

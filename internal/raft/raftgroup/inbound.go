@@ -183,7 +183,7 @@ func (in *inbound) checkTerms(f *frame) error {
 	same := make([]byte, n)
 	for i := range same {
 		group, term := eggs.GroupID(r.u16()), r.u64()
-		if g := in.host.Group(group); g != nil && g.raft.CurrentTerm() == term {
+		if g := in.host.Group(group); g != nil && g.Stopped() == nil && g.raft.CurrentTerm() == term {
 			same[i] = 1
 		}
 	}
@@ -202,7 +202,7 @@ var (
 // deliver gives a request to its group, or answers why not.
 func (in *inbound) deliver(group eggs.GroupID, q request) error {
 	g := in.host.Group(group)
-	if g == nil || g.suspended.Load() {
+	if g == nil || g.refuses() {
 		return in.refuse(group, q.id, errNoReplica)
 	}
 	if _, ok := q.cmd.(*raft.TimeoutNowRequest); ok {

@@ -106,3 +106,6 @@ func (h *Host) Changed() <-chan struct{} {
 	defer h.leaders.mu.Unlock()
 	return h.leaders.changed
 }
+
+// Leader returns who leads a group, or 0.
+func (h *Host) Leader(g eggs.GroupID) eggs.NodeID { return h.leaders.get(g).node }

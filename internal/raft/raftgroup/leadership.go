@@ -55,6 +55,9 @@ func (g *Group) state() raft.RaftState { return g.stateIn(g.raft.CurrentTerm()) 
 
 // stateIn is state for a caller that has just read the term.
 func (g *Group) stateIn(term uint64) raft.RaftState {
+	if g.Stopped() != nil { // raft may set another state while it shuts down
+		return raft.Shutdown
+	}
 	state := g.raft.State()
 	if state == raft.Leader && g.host.monitor.log.superseded[g.id].Load() == term {
 		return raft.Follower
@@ -103,6 +106,10 @@ func (g *Group) refresh() {
 // disk; until then no node may campaign against it.
 func (g *Group) lostLeadership(term uint64) {
 	h, row := g.host, leaderRow{term: term}
+	if g.Stopped() != nil { // no election is under way
+		h.announce(g.id, row)
+		return
+	}
 	turn := h.cfg.Timers.Turn
 	g.campaignAfter.Store(h.now() + int64(turn))
 	h.leaders.learn(h.cfg.Node, g.id, row)

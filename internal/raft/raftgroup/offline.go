@@ -1,18 +1,38 @@
 package raftgroup
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/raft/statestore"
 )
 
 // Offline opens a node's replicas without Raft. It applies entries that may never have been committed, so it must only
 // be used on a copy of a data directory, and no node may be started on that copy.
-type Offline struct{ store *store }
+type Offline struct {
+	store *store
+
+	Bugs    *bug.Log                // lets Replay stop before an entry at which the machine fails
+	Hung    map[eggs.GroupID]uint64 // the entries that did not return; must be set with Bugs
+	Omitted []string                // says where Replay has stopped
+}
+
+// apply applies one entry of a Replay.
+func (o *Offline) apply(id eggs.GroupID, state *statestore.Group, l *raft.Log) error {
+	if o.Hung[id] == l.Index {
+		return errors.New("the first of them does not return")
+	}
+	_, err := state.TryAlone(l, o.Bugs)
+	if errors.Is(err, statestore.ErrHung) {
+		o.Hung[id] = l.Index
+	}
+	return err
+}
 
 // OpenOffline opens the log and the state in dir. fatal is as Config.Fatal.
 func OpenOffline(dir string, logger *slog.Logger, fatal func(error)) (*Offline, error) {
@@ -20,7 +40,7 @@ func OpenOffline(dir string, logger *slog.Logger, fatal func(error)) (*Offline, 
 	if err != nil {
 		return nil, err
 	}
-	return &Offline{s}, nil
+	return &Offline{store: s}, nil
 }
 
 // Close closes the log and the state. All views must be closed.
@@ -28,6 +48,7 @@ func (o *Offline) Close() error { return o.store.close() }
 
 // Replay applies a group's whole log to its state, as the replica would if it were elected. The commit index is not
 // stored, and any entry of the log may have been acknowledged. It fails with Kind NotExist if the replica is empty.
+// After statestore.ErrHung, the caller may begin again on a new copy, with the same Hung.
 func (o *Offline) Replay(id eggs.GroupID, m statestore.Machine) (*statestore.Group, error) {
 	const op = "raftgroup.Replay"
 	r, err := o.store.replica(id, m)
@@ -52,7 +73,12 @@ func (o *Offline) Replay(id eggs.GroupID, m statestore.Machine) (*statestore.Gro
 			break
 		}
 		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
-			r.state.Apply(&l)
+			if err := o.apply(id, r.state, &l); errors.Is(err, statestore.ErrHung) {
+				return nil, err
+			} else if err != nil {
+				o.Omitted = append(o.Omitted, fmt.Sprintf("entries %d to %d of group %s: %v", i, last, id, err))
+				break
+			}
 		}
 		previous = l
 	}

@@ -67,11 +67,11 @@ func (mon *monitor) moveToPreferred(g *Group, l *leadership, m *members, now int
 		return false
 	}
 	to := m.voters[first]
-	if to == h.cfg.Node || now < g.moveAfter || h.givesLeadershipsAway() ||
+	if to == h.cfg.Node || now < g.watch.moveAfter || h.givesLeadershipsAway() ||
 		!mon.mayLead(to, now) || g.lag(to, l) > closeEnough || g.hasLargeReceiver(now) || g.moving.Swap(true) {
 		return false
 	}
-	g.moveAfter = now + int64(moveAgain)
+	g.watch.moveAfter = now + int64(moveAgain)
 	go func() {
 		defer g.moving.Store(false)
 		ctx, cancel := context.WithTimeout(h.ctx, 2*transferTime)
@@ -117,15 +117,15 @@ func (mon *monitor) resumeReplication(g *Group, l *leadership, m *members, now i
 		check(n)
 	}
 	if !stuck {
-		g.stuckWait = 0
+		g.watch.stuckWait = 0
 		return
 	}
 	// The target of a transfer must have all entries. Without this one it would depose the leader, and lose.
-	if now < g.stuckAfter || g.moving.Load() || g.paused.Load() != nil {
+	if now < g.watch.stuckAfter || g.moving.Load() || g.paused.Load() != nil {
 		return
 	}
-	g.stuckWait = min(max(2*g.stuckWait, checkInterval), 16*checkInterval)
-	g.stuckAfter = now + int64(g.stuckWait)
+	g.watch.stuckWait = min(max(2*g.watch.stuckWait, checkInterval), 16*checkInterval)
+	g.watch.stuckAfter = now + int64(g.watch.stuckWait)
 	mon.host.counters.unstuck.Add(1)
 	go g.proposeEmpty(l)
 }

@@ -213,7 +213,7 @@ func (h *Host) installSnapshot(
 		return nil, err
 	}
 	g := h.Group(f.group)
-	if g == nil || g.suspended.Load() {
+	if g == nil || g.refuses() {
 		return nil, errNoReplica
 	}
 	stall := snapshotStall(f.kind)
@@ -237,7 +237,7 @@ func (h *Host) installSnapshot(
 		return nil, err
 	}
 	defer staged.Discard()
-	if g.suspended.Load() {
+	if g.refuses() {
 		return nil, errNoReplica
 	}
 	receipt := staged.Receipt()

@@ -34,21 +34,29 @@ func (s *stall) check(committed, applied uint64, wrote int64, limit int) bool {
 	return s.rounds == limit
 }
 
-// checkState ends the node if a group that it leads applies nothing. It gives leaderships away while the
-// state store can't write.
+// checkState stops a replica whose machine hangs, and ends the node if a group that it leads applies nothing for
+// another reason. It gives leaderships away while the state store can't write.
 func (mon *monitor) checkState() {
-	h := mon.host
+	h, limit := mon.host, mon.host.cfg.stallRounds
+	inspected := false // that reads all stacks, and all groups may wait for one disk
 	for _, g := range h.Groups() {
-		if g.raft.State() != raft.Leader || mon.log.stalled.Load() > 0 {
-			g.stall = stall{}
+		if g.Stopped() != nil || mon.log.stalled.Load() > 0 {
+			g.watch.stall, g.watch.hang = stall{}, hang{}
+			continue
+		}
+		if g.watch.hang.check(g.replica.state.Applying(), limit) && !inspected {
+			inspected = !g.stopIfHung(limit)
+		}
+		if g.state() != raft.Leader {
+			g.watch.stall = stall{}
 			continue
 		}
 		committed := g.replica.log.StateIndex(g.raft.CommitIndex())
-		if g.stall.check(committed, g.AppliedIndex(), h.store.state.Written(), h.cfg.stallRounds) {
+		if g.watch.stall.check(committed, g.AppliedIndex(), h.store.state.Written(), limit) && !g.stopIfHung(limit) {
 			h.cfg.Fatal(&eggs.Error{
 				Op: "raftgroup.Host", Name: "group " + g.id.String(), Kind: eggs.Timeout, Err: fmt.Errorf(
 					"the state store stands still: nothing was applied for %v, though entries are committed",
-					checkInterval*time.Duration(h.cfg.stallRounds)),
+					checkInterval*time.Duration(limit)),
 			})
 		}
 		if g.AppliedIndex() < committed { // a read of the state may hang

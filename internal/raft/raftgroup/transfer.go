@@ -31,7 +31,11 @@ func (g *Group) Transfer(ctx context.Context, node eggs.NodeID) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferTime)
 	defer cancel()
-	for g.lag(node, l) > closeEnough { // before proposals have to wait
+	// Before proposals have to wait, the node must show that it stores entries: its replica may be stopped.
+	for last := g.raft.LastIndex(); g.matched(node, l.term) < last || g.lag(node, l) > closeEnough; {
+		if !g.stillLeads(l) {
+			return g.notLeader(op)
+		}
 		if pause(ctx, g.done) != nil {
 			return g.transferFailed(op, "the node is too far behind")
 		}

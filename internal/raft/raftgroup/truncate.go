@@ -20,6 +20,9 @@ type TruncateLimits struct {
 // under more writes, and costs disk and a longer start. It applies only while the archive may not take as much.
 const keptLog = 512 << 20
 
+// heldPause is the time between two tries at a log that a group holds, unless it grows.
+const heldPause = 10 * time.Second
+
 // truncator truncates a node's log, that is the logs of all groups at once.
 //
 // Why no acknowledged change is lost: an entry may be removed once its effect is durable in the state store.
@@ -44,7 +47,8 @@ type truncator struct {
 
 	archive func() // saves entries before they are truncated
 
-	again int64 // up to this many bytes of the log another try is useless
+	again  int64     // up to this many bytes of the log another try is useless
+	heldAt time.Time // when a truncation last left the log above its limit
 }
 
 func newTruncator(s *store, limits TruncateLimits, logger *slog.Logger) *truncator {
@@ -67,7 +71,8 @@ func (t *truncator) run() (int64, error) {
 		return 0, nil
 	}
 	needed := t.stillNeeded()
-	if needed != nil && t.log.Bytes() <= t.again {
+	held := needed != nil || time.Since(t.heldAt) < heldPause
+	if held && t.log.Bytes() <= t.again {
 		return 0, nil
 	}
 	var durable [eggs.Groups]uint64
@@ -86,6 +91,9 @@ func (t *truncator) run() (int64, error) {
 	t.archive()
 	freed, err := t.log.Truncate(t.limits.Tail, &durable)
 	t.again = t.log.Bytes() + t.limits.Limit/4 // a useless flush each second would make many small tables
+	if t.heldAt = (time.Time{}); t.log.Bytes() > t.limits.Limit {
+		t.heldAt = time.Now()
+	}
 	return freed, err
 }
 

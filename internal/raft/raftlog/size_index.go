@@ -38,3 +38,10 @@ func (s *sizeIndex) tailFrom(tail int64) uint64 {
 	}
 	return (s.base + uint64(i)) * sizeBlock
 }
+
+// bytesFrom returns the total after dropBelow.
+func (s *sizeIndex) bytesFrom(sequence uint64) int64 {
+	rest := *s
+	rest.dropBelow(sequence)
+	return rest.total
+}

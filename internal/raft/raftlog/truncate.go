@@ -15,6 +15,10 @@ import (
 const (
 	rewriteEntries = 64        // of one group
 	rewriteBytes   = 256 << 10 // of one group; all 257 together stay below a commit's timeout
+
+	// A group that is stopped, or has no majority, never applies its last entries. So up to heldBytes are rewritten of
+	// a group that has no entry in the tail, once that costs at most half of what it frees.
+	heldBytes = 80 << 20 // more than a shard has in flight
 )
 
 // The default limits of the log.
@@ -38,6 +42,7 @@ type truncation struct {
 type groupTruncation struct {
 	oldest  uint64     // sequence number of the oldest entry needed; 0: all of them are in the tail
 	rewrite []raft.Log // the entries needed, to be rewritten; none: they stay where they are
+	bytes   int        // of rewrite
 }
 
 // Truncate removes entries that no group needs any longer, and returns how many bytes that freed. The newest
@@ -60,16 +65,16 @@ func (l *Log) Truncate(tail int64, durable *[eggs.Groups]uint64) (freed int64, e
 // group in one frame of the journal. The last frame has the new floor. Before that frame is durable, all
 // records count that did; afterwards none below the floor does.
 func (l *Log) truncateNow(c *truncation) error {
-	floor := min(l.sizes.tailFrom(c.tail), l.next)
-	cuts, holder := make([]groupTruncation, len(l.groups)), eggs.GroupID(eggs.Groups)
-	for i := range l.groups {
-		var err error
-		if cuts[i], err = l.groups[i].planTruncation(c.durable[i], floor); err != nil {
-			return l.fail("raftlog.Log.truncate", err)
+	cuts, floor, holder, err := l.plan(c, 0)
+	if err == nil && holder < eggs.Groups {
+		spare := int(l.sizes.total-c.tail) / 2
+		large, higher, _, failed := l.plan(c, spare)
+		if err = failed; rewrittenBytes(large, higher) <= int(l.sizes.total-l.sizes.bytesFrom(higher))/2 {
+			cuts, floor = large, higher
 		}
-		if at := cuts[i].oldest; at != 0 && at < floor && cuts[i].rewrite == nil {
-			floor, holder = at, eggs.GroupID(i)
-		}
+	}
+	if err != nil {
+		return l.fail("raftlog.Log.truncate", err)
 	}
 	if floor <= l.first {
 		l.warnHeld(holder)
@@ -88,6 +93,34 @@ func (l *Log) truncateNow(c *truncation) error {
 	l.bytes.Store(l.sizes.total)
 	c.freed = before - l.sizes.total
 	return nil
+}
+
+// plan returns the part of each group, the floor, and the group that holds it down, or eggs.Groups. Up to spare bytes
+// are rewritten beyond the usual limits.
+func (l *Log) plan(c *truncation, spare int) (cuts []groupTruncation, floor uint64, holder eggs.GroupID, err error) {
+	floor, holder = min(l.sizes.tailFrom(c.tail), l.next), eggs.Groups
+	cuts = make([]groupTruncation, len(l.groups))
+	for i := range l.groups {
+		if cuts[i], err = l.groups[i].planTruncation(c.durable[i], floor, min(spare, heldBytes)); err != nil {
+			return nil, 0, 0, err
+		}
+		if cuts[i].bytes > rewriteBytes {
+			spare -= cuts[i].bytes
+		}
+		if at := cuts[i].oldest; at != 0 && at < floor && cuts[i].rewrite == nil {
+			floor, holder = at, eggs.GroupID(i)
+		}
+	}
+	return cuts, floor, holder, nil
+}
+
+func rewrittenBytes(cuts []groupTruncation, floor uint64) (sum int) {
+	for _, cut := range cuts {
+		if cut.oldest < floor {
+			sum += cut.bytes
+		}
+	}
+	return sum
 }
 
 // rewriteNeeded writes what is needed from below the floor at the end of the log, and then the floor.
@@ -125,8 +158,8 @@ func (l *Log) warnHeld(id eggs.GroupID) {
 }
 
 // planTruncation finds the oldest entry that the group needs, if that is below the floor, and reads the
-// entries that are to be rewritten.
-func (g *Group) planTruncation(durable, floor uint64) (groupTruncation, error) {
+// entries that are to be rewritten. Those may have spare bytes if all are below the floor.
+func (g *Group) planTruncation(durable, floor uint64, spare int) (groupTruncation, error) {
 	g.mu.RLock()
 	pos, first, last := g.pos, g.first, g.last()
 	g.mu.RUnlock() // only the committer changes the elements of pos
@@ -139,17 +172,19 @@ func (g *Group) planTruncation(durable, floor uint64) (groupTruncation, error) {
 	if c.oldest >= floor {
 		return groupTruncation{}, nil
 	}
-	if last-index >= rewriteEntries {
+	limit := rewriteBytes
+	if keep > last && spare > 0 {
+		limit = max(limit, spare)
+	} else if last-index >= rewriteEntries {
 		return c, nil
 	}
-	size := 0
 	for i := index; i <= last; i++ {
 		var r raft.Log
 		if err := g.log.read(g.id, i, pos[i-first]>>1, &r); err != nil {
 			return c, err
 		}
 		tagRecord(&r, recordEntry, g.id, i)
-		if size += recordSize(&r); size > rewriteBytes {
+		if c.bytes += recordSize(&r); c.bytes > limit {
 			return groupTruncation{oldest: c.oldest}, nil
 		}
 		c.rewrite = append(c.rewrite, r)

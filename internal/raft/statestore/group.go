@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 )
 
 // groupMeta is what the store knows of a group's log. It is written in the same batch as the effects of the
@@ -56,6 +57,8 @@ type Group struct {
 	// snapshots.
 	apply sync.Mutex
 	cache groupCache
+
+	applying atomic.Uint64 // see Applying
 
 	// views is held for reading while a view is made, and for writing while a snapshot is being loaded.
 	// During that time the store has neither the old state nor the new one.
@@ -205,10 +208,21 @@ func (g *Group) Apply(l *raft.Log) any { return g.ApplyBatch([]*raft.Log{l})[0] 
 // ApplyBatch applies commands and configurations in one write to the store: raft.BatchingFSM. It skips
 // entries that were applied before.
 func (g *Group) ApplyBatch(logs []*raft.Log) []any {
+	answers, _, _ := g.TryBatch(logs, nil)
+	return answers
+}
+
+// Applying returns the index of the last entry that the present batch has given to the machine, or 0 between batches.
+func (g *Group) Applying() uint64 { return g.applying.Load() }
+
+// TryBatch is ApplyBatch. If bugs catches a panic of the machine, it writes nothing of the batch, and returns that
+// entry's index. The machine's memory is then invalid.
+func (g *Group) TryBatch(logs []*raft.Log, bugs *bug.Log) (answers []any, failed uint64, caught *bug.Error) {
 	g.apply.Lock()
 	defer g.apply.Unlock()
+	defer g.applying.Store(0)
 	defer g.abortOnPanic("statestore.Group.Apply")
-	answers := make([]any, len(logs))
+	answers = make([]any, len(logs))
 	meta := *g.meta.Load()
 	tx := transactions.Get().(*transaction)
 	tx.begin(g)
@@ -218,8 +232,12 @@ func (g *Group) ApplyBatch(logs []*raft.Log) []any {
 		}
 		switch l.Type {
 		case raft.LogCommand:
-			answers[i] = g.machine.Apply(tx,
-				Entry{Group: g.id, Index: l.Index, Term: l.Term, Data: l.Data})
+			g.applying.Store(l.Index)
+			entry := Entry{Group: g.id, Index: l.Index, Term: l.Term, Data: l.Data}
+			if caught := bugs.Catch(func() { answers[i] = g.machine.Apply(tx, entry) }); caught != nil {
+				tx.end() // it is not reused
+				return nil, l.Index, caught
+			}
 			tx.writes.keep()
 		case raft.LogConfiguration:
 			meta.conf, meta.confIndex = append([]byte(nil), l.Data...), l.Index
@@ -229,7 +247,7 @@ func (g *Group) ApplyBatch(logs []*raft.Log) []any {
 	g.write(tx, &meta)
 	tx.end()
 	transactions.Put(tx)
-	return answers
+	return answers, 0, nil
 }
 
 // StoreConfiguration is raft.ConfigurationStore. raft calls it instead of ApplyBatch when it does not batch.

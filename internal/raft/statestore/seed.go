@@ -2,11 +2,13 @@ package statestore
 
 import (
 	"errors"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 )
 
 // Seed gives a group that has no state the pairs that next returns, until it returns io.EOF. The state is said to
@@ -56,6 +58,45 @@ func (g *Group) SeedTables(
 // Append applies a command that is in no log, as the next entry. It is for a state that Raft will never use again, or
 // one that was seeded and has no log yet. Calls must not overlap.
 func (g *Group) Append(data []byte) any {
+	answer, _ := g.TryAppend(data, nil)
+	return answer
+}
+
+// TryAppend is Append with the errors of TryAlone.
+func (g *Group) TryAppend(data []byte, bugs *bug.Log) (any, error) {
 	m := g.meta.Load()
-	return g.Apply(&raft.Log{Index: m.index + 1, Term: m.term, Type: raft.LogCommand, Data: data})
+	return g.TryAlone(&raft.Log{Index: m.index + 1, Term: m.term, Type: raft.LogCommand, Data: data}, bugs)
+}
+
+// ErrHung says that an entry does not return. Its group can't be used any more.
+var ErrHung = errors.New("an entry does not return")
+
+// hungAfter is longer than any entry takes, also on a hard disk with a cold cache.
+const hungAfter = 30 * time.Second
+
+// TryAlone applies one entry to a state that has no other replica. After a caught panic the entry has no effect, and
+// the machine reads the state again. With bugs, it may also fail with ErrHung.
+func (g *Group) TryAlone(l *raft.Log, bugs *bug.Log) (answer any, err error) {
+	if bugs == nil {
+		return g.Apply(l), nil
+	}
+	done := make(chan error, 1)
+	var answers []any
+	go func() {
+		var caught *bug.Error
+		if answers, _, caught = g.TryBatch([]*raft.Log{l}, bugs); caught != nil {
+			g.restored()
+			done <- caught
+		}
+		close(done)
+	}()
+	select {
+	case err := <-done:
+		if err != nil {
+			return nil, err
+		}
+		return answers[0], nil
+	case <-time.After(hungAfter):
+		return nil, ErrHung
+	}
 }

@@ -290,7 +290,7 @@ func (a *apply) choice() *wire.Choice {
 			return &wire.Choice{Error: wire.ErrorOf(err)}
 		}
 	}
-`), cut("raftshard/shard.go", "\ts.group.OnLead(s.onLead)\n", "\tgossip = s.blocks\n\ts.group.OnLead(s.onLead)\n")...),
+`), cut("raftshard/shard.go", "\ts.group.OnLead(", "\tgossip = s.blocks\n\ts.group.OnLead(")...),
 	},
 	{
 		"CDC leader change in the middle of a transaction", "cdc",

@@ -82,7 +82,7 @@ var Layers = []Layer{
 		[]string{
 			"internal/backoff", "internal/coredump", "internal/display", "internal/metrics/...", "internal/procs",
 			"internal/errkind", "internal/gate", "internal/lru/...", "internal/spill", "internal/timerslack",
-			"internal/machine", "internal/settings/configfile", "internal/settings/unitflag",
+			"internal/bug", "internal/machine", "internal/settings/configfile", "internal/settings/unitflag",
 		},
 		[]string{"eggs", "internal/settings/units"},
 		"a library knows no subsystem and no message",

@@ -40,7 +40,7 @@ var (
 func All() []patch.Patch {
 	built := patch.Patch{Name: "built", Cuts: patch.Replace(
 		"internal/testing/mutants/built.go", "const Built = false", "const Built = true")}
-	all := slices.Concat([]patch.Patch{built}, Harness, Simulation, Snapshots, Mounts, Leases)
+	all := slices.Concat([]patch.Patch{built, Panics}, Harness, Simulation, Snapshots, Mounts, Leases)
 	for _, b := range Sharing {
 		all = append(all, b.Patch)
 	}

@@ -44,6 +44,7 @@ type Server struct {
 
 	backups    string // see node.Config.BackupDir
 	clockError time.Duration
+	exited     bool // for a stopped replica
 
 	mu   sync.Mutex // guards node; never held while anything waits
 	node *node.Node // nil while it does not run
@@ -130,8 +131,8 @@ func (s *Server) config() node.Config {
 		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
 		BlockServices: s.disks, Disks: s.paths, Reserve: diskReserve, GCInterval: gcInterval,
 		Network: s.host, Roles: s.roles, BlockTLS: s.c.blockTLS, BackupDir: s.backups,
-		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles, TestMaxConns: s.c.maxConns,
-		TestDisks: config.TestDisks{Space: s.c.diskSpace, Fault: s.c.diskFault},
+		TestClockFile: s.clock, UnsafeTestKnobs: true, TestMaxConns: s.c.maxConns,
+		TestDisks: config.TestDisks{Space: s.c.diskSpace, Fault: s.c.diskFault, BlockFiles: s.c.blockFiles},
 		Logger:    slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
 }

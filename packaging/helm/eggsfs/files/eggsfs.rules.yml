@@ -7,9 +7,40 @@ groups:
           sum by (job, instance, disk, class) (rate(eggsfs_disk_call_seconds_total[10m]))
           /
           (sum by (job, instance, disk, class) (rate(eggsfs_disk_calls_total[10m])) > 0)
+      - alert: EggsGroupStopped
+        expr: |-
+          max by (job, group, entry, function) (eggsfs_node_replica_stopped)
+          and on (job) max by (job) (eggsfs_node_groups_stopped) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A bug has stopped group {{ $labels.group }} at entry {{ $labels.entry }}, in {{ $labels.function }}."
+          runbook_url: docs/runbook/group-stopped.md
+      - alert: EggsReplicaStopped
+        expr: |-
+          max by (job, group, entry, function) (eggsfs_node_replica_stopped)
+          unless on (job) ALERTS{alertstate="firing", alertname="EggsGroupStopped"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A bug has stopped a replica of group {{ $labels.group }} at entry {{ $labels.entry }}, in {{ $labels.function }}."
+          runbook_url: docs/runbook/group-stopped.md
+      - alert: EggsBug
+        expr: |-
+          sum by (job) (increase(eggsfs_node_bugs_total[1h])) > 0
+          unless on (job) ALERTS{alertstate="firing", alertname=~"Eggs(Group|Replica)Stopped"}
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Work has failed because of a bug: 'eggs status' names the function."
+          runbook_url: docs/runbook/bug-report.md
       - alert: EggsNoMajority
         expr: |-
-          (sum by (job) (eggsfs_node_groups_led) < 257 and max by (job) (eggsfs_node_groups_leaderless) > 0)
+          ((sum by (job) (eggsfs_node_groups_led) < 257 and max by (job) (eggsfs_node_groups_leaderless) > 0)
+          unless sum by (job) (eggsfs_node_groups_led) + max by (job) (eggsfs_node_groups_stopped) >= 257)
           or (count by (job) (up) and count by (job) (last_over_time(eggsfs_node_ready[1d]))
             unless count by (job) (eggsfs_node_ready))
           or max by (job) (up{job=~"eggs.*"}) == 0

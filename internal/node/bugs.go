@@ -1,0 +1,234 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
+	"eggsfs/internal/bug"
+	"eggsfs/internal/client/health"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/metrics"
+	"eggsfs/internal/raft/raftgroup"
+	"eggsfs/wire"
+)
+
+const (
+	stoppedEvery = 2 * time.Second // between two looks at the cluster, while a group may be stopped
+	maxAsked     = 32              // nodes in one look, since all nodes look while many groups have no leader
+	bugShown     = 24 * time.Hour  // how long the status has a bug that does not recur
+
+	// A node waits before it exits for a stopped replica, since the others may yet meet the same bug. Nodes that all
+	// have such a replica exit one after the other.
+	exitDelay, exitTurn = 10 * time.Second, 30 * time.Second
+	exitHandover        = 10 * time.Second
+)
+
+// stopped returns the replicas that bugs have stopped.
+func (r *replicas) stopped() []*raftgroup.Group {
+	return slices.DeleteFunc(r.host.Groups(), func(g *raftgroup.Group) bool { return g.Stopped() == nil })
+}
+
+// StopReplica stops a replica as a bug does. It is for tests of whole clusters.
+func (n *Node) StopReplica(id eggs.GroupID, cause *bug.Error) { n.replicas.Group(id).Stop(cause) }
+
+// stoppedGroups returns the result of health.StoppedGroups, as this node has last seen it.
+func (r *replicas) stoppedGroups() []eggs.GroupID {
+	if groups := r.lostToBugs.Load(); groups != nil {
+		return *groups
+	}
+	return nil
+}
+
+// isStopped reports whether waiting for a group is useless: it is stopped, or its replica on this node is.
+func (r *replicas) isStopped(id eggs.GroupID) bool {
+	g := r.Group(id)
+	return g != nil && g.Stopped() != nil || slices.Contains(r.stoppedGroups(), id)
+}
+
+// watchStopped finds the stopped groups, which readiness and the disks' checks must not wait for. A replica that has
+// not met the bug itself sees only that there is no leader. It also ends the node if that may cure a replica.
+func (n *Node) watchStopped(ctx context.Context) {
+	r := n.replicas
+	backoff.Every(ctx, stoppedEvery, func(ctx context.Context) {
+		own := r.stopped()
+		nodes := n.askGroups(ctx, n.votersOfSuspects(own))
+		r.lostToBugs.Store(new(health.StoppedGroups(nodes)))
+		for _, g := range own {
+			if time.Since(g.Stopped().At) > exitWait(nodes, n.id) && restartHelps(g, nodes) {
+				n.exitFor(ctx, g)
+			}
+		}
+	})
+}
+
+// votersOfSuspects returns the nodes that vote in groups which have no leader, or a stopped replica: usually none.
+func (n *Node) votersOfSuspects(own []*raftgroup.Group) map[uint64]bool {
+	suspects := slices.Clone(n.replicas.stoppedGroups())
+	for _, g := range own {
+		suspects = append(suspects, g.ID())
+	}
+	for g, leader := range slices.Backward(n.replicas.Leaders()) { // the coordinator first
+		if leader == 0 {
+			suspects = append(suspects, eggs.GroupID(g))
+		}
+	}
+	facts, voters := n.router.Facts(), map[uint64]bool{}
+	if len(suspects) > 0 && len(facts.GetGroups()) == 0 { // it has started without the coordinator
+		return n.aliveNodes()
+	}
+	for _, g := range suspects {
+		if len(voters) >= maxAsked {
+			break
+		}
+		recorded := clusterfacts.Group(facts, uint32(g)).GetVoters()
+		for _, v := range slices.Concat(n.replicas.Voters(uint32(g)), recorded) {
+			voters[v] = true
+		}
+	}
+	return voters
+}
+
+// askGroups returns the state of the replicas of those nodes that answer.
+func (n *Node) askGroups(ctx context.Context, nodes map[uint64]bool) []*wire.NodeStatus {
+	if len(nodes) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	all, alive := make([]*wire.NodeStatus, 0, len(nodes)), n.aliveNodes()
+	var asking errgroup.Group
+	asking.SetLimit(askLeadersLimit)
+	for id := range nodes {
+		st := &wire.NodeStatus{}
+		if all = append(all, st); alive[id] {
+			asking.Go(func() error {
+				q := &wire.GetNodeStatus{GroupsOnly: true}
+				return n.callNode(ctx, eggs.NodeID(id), wire.MethodNodeStatus, q, st)
+			})
+		}
+	}
+	_ = asking.Wait() // a node that does not answer has no replicas
+	return all
+}
+
+// exitWait returns how long after the stop of a replica it is a node's turn to exit.
+func exitWait(nodes []*wire.NodeStatus, me eggs.NodeID) time.Duration {
+	wait := exitDelay
+	for _, n := range nodes {
+		isStopped := func(g *wire.GroupStatus) bool { return g.State == health.StateStopped }
+		if n.Id < uint64(me) && slices.ContainsFunc(n.Groups, isStopped) {
+			wait += exitTurn
+		}
+	}
+	return wait
+}
+
+// restartHelps reports whether the cause of a stop may have passed: the entry has returned after all, or the group has
+// gone on without this replica.
+func restartHelps(g *raftgroup.Group, nodes []*wire.NodeStatus) bool {
+	stop := g.Stopped()
+	returned := stop.Bug.Hung && g.AppliedIndex() >= stop.Entry
+	return returned || wentOn(g.ID(), stop.Entry, nodes)
+}
+
+// wentOn reports whether a group has a leader, and a majority of running replicas that have applied an entry.
+func wentOn(group eggs.GroupID, entry uint64, nodes []*wire.NodeStatus) bool {
+	var leader *wire.GroupStatus
+	past := 0
+	for _, n := range nodes {
+		for _, g := range n.Groups {
+			if g.Group != uint32(group) || g.Changed < entry {
+				continue
+			}
+			switch g.State {
+			case "leader":
+				leader, past = g, past+1
+			case "follower":
+				past++
+			}
+		}
+	}
+	return leader != nil && past > len(leader.Voters)/2
+}
+
+// exitFor ends the node, so that its service manager starts the replica again. It does nothing within an hour of the
+// last such exit, or while groups need this node because another one is down.
+func (n *Node) exitFor(ctx context.Context, g *raftgroup.Group) {
+	if isNeeded(n.id, n.router.Facts(), n.aliveNodes()) {
+		return
+	}
+	allowed, err := n.stats.outages.ClaimExit(n.clock.Now())
+	if err != nil {
+		n.log.Warn("the node does not exit for its stopped replica, since it can't record that", "err", err)
+	}
+	if !allowed {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, exitHandover)
+	defer cancel()
+	_ = n.handover(ctx) // the other nodes elect leaders for what is left
+	n.fail(&eggs.Error{Op: "node.Run", Name: "group " + g.ID().String(), Err: errors.New(
+		"a bug in " + g.Stopped().Bug.Func + " has stopped this node's replica: start the node again")})
+}
+
+// isNeeded reports whether a voter is down, and a group would therefore have no majority without a node.
+func isNeeded(me eggs.NodeID, facts *wire.Facts, alive map[uint64]bool) bool {
+	return slices.ContainsFunc(facts.GetGroups(), func(g *wire.PutReplicas) bool {
+		up := slices.DeleteFunc(slices.Clone(g.Voters), func(v uint64) bool { return !alive[v] })
+		return slices.Contains(up, uint64(me)) && len(up) < len(g.Voters) && len(up)-1 <= len(g.Voters)/2
+	})
+}
+
+// bugProblems reports each function that has failed on this node, with the replicas that it has stopped.
+func (n *Node) bugProblems(me string) (all []*wire.Problem) {
+	stopped := map[string][]string{}
+	for _, g := range n.replicas.stopped() {
+		stop, where := g.Stopped(), "group "+g.ID().String()
+		if stop.Entry != 0 {
+			where += fmt.Sprintf(" at entry %d", stop.Entry)
+		}
+		stopped[stop.Bug.Func] = append(stopped[stop.Bug.Func], where)
+	}
+	for _, f := range slices.Sorted(maps.Keys(stopped)) {
+		all = append(all, &wire.Problem{
+			Code: "replica-stopped", Subject: me + ":" + f,
+			What: fmt.Sprintf("a bug in %s has stopped replicas on node %s: %s", f, me, health.Abridged(stopped[f])),
+			Doing: "if the other replicas go on, the node restarts to try again, at most hourly " +
+				"(docs/runbook/group-stopped.md)",
+		})
+	}
+	counts := n.cfg.Bugs.Counts()
+	for _, f := range slices.Sorted(maps.Keys(counts)) {
+		if c := counts[f]; stopped[f] == nil && time.Since(c.Last) < bugShown {
+			all = append(all, &wire.Problem{
+				Code: "bug", Subject: me + ":" + f,
+				What:  fmt.Sprintf("node %s has met a bug in %s, %s", me, f, display.Count(c.Times, "time")),
+				Doing: "that work has failed, and other work goes on: report it (docs/runbook/bug-report.md)",
+			})
+		}
+	}
+	return all
+}
+
+func (n *Node) measureBugs(to metrics.Sink) {
+	for _, g := range n.replicas.stopped() {
+		stop := g.Stopped()
+		to.Value(metrics.ReplicaStopped, 1, g.ID().String(), strconv.FormatUint(stop.Entry, 10), stop.Bug.Func)
+	}
+	to.Value(metrics.GroupsStopped, float64(len(n.replicas.stoppedGroups())))
+	bugs := 0
+	for _, c := range n.cfg.Bugs.Counts() {
+		bugs += c.Times
+	}
+	to.Value(metrics.Bugs, float64(bugs))
+}

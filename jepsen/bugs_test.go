@@ -1,0 +1,153 @@
+package jepsen
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/testing/mutants"
+	"eggsfs/internal/testing/needs"
+	"eggsfs/internal/testing/patch"
+	"eggsfs/internal/testing/programs"
+	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
+	"eggsfs/jepsen/cluster"
+)
+
+// buildWithPanics returns a folder of programs whose eggsnode has mutants.Panics.
+func buildWithPanics(t *testing.T) string {
+	top, err := filepath.Abs("..")
+	require.NoError(t, err)
+	overlay, err := patch.Overlay(top, t.TempDir(), []patch.Patch{mutants.Panics})
+	require.NoError(t, err)
+	bin := t.TempDir()
+	out, err := exec.Command("go", "build", "-C", top, "-overlay", overlay, "-o", bin+"/", "./cmd/eggsnode").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	sh(t, `cp %s/eggs %s`, binaries, bin)
+	return bin
+}
+
+// TestOneBug: panics in a query and in the collector cost that work. One in Apply, at a step of a mkdir, stops one
+// shard. Everything else goes on, no node crashes, and a rolling upgrade to a corrected program brings all files back.
+func TestOneBug(t *testing.T) {
+	needs.Mount(t)
+	needs.Time(t)
+	traces := filepath.Join(t.TempDir(), "traces")
+	require.NoError(t, os.WriteFile(traces, nil, 0o600))
+	c := startBelow(t, os.TempDir(), cluster.Config{
+		Bin: buildWithPanics(t), Nodes: 3, Args: []string{"--gc-interval", "1s", "--reserve", "1 MiB"},
+		Env: []string{patch.Variable + "=" + mutants.Panics.Name, programs.TracesVariable + "=" + traces},
+	})
+	waitHealthy(t, c)
+	cl, err := c.Client(t.Context())
+	require.NoError(t, err)
+	defer cl.Close()
+	anna := mkdirOutsideRootShard(t, cl)
+	content := filepath.Join(t.TempDir(), "content")
+	sh(t, "head -c 3M /dev/urandom >%s", content)
+	run(t, c, "policy", "set", "--yes", "/", "snapshot=1s")
+	run(t, c, "put", content, anna+"/kept")
+	run(t, c, "put", content, "/bug-in-collector")
+	run(t, c, "rm", "/bug-in-collector")
+	waitOutput(t, c, "has met a bug in internal/maintenance/gc.(*history).name", "status")
+	run(t, c, "ln", "-s", "bug-in-query", "/link")
+	if _, err := c.Eggs(t.Context(), "ls", "-l", "/"); err == nil || !strings.Contains(err.Error(), "internal error") {
+		t.Errorf("the query ended with %v", err)
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	_, err = c.Eggs(ctx, "mkdir", anna+"/bug-in-apply")
+	if cancel(); err == nil {
+		t.Fatal("the mkdir has succeeded")
+	}
+	waitOutput(t, c, "a bug has stopped 1 of 257 groups", "status")
+	status := run(t, c, "status")
+	named := regexp.MustCompile(`raftshard\.\(\*Machine\)\.Apply has stopped replicas on node .*: group \d+ at entry \d+`)
+	if !named.MatchString(status) || strings.Contains(status, "bug-in-") {
+		t.Errorf("the status:\n%s", status)
+	}
+	run(t, c, "bench", "--only", "mkdir", "--count", "8500", "--callers", "128", "--dirs", "1", "--keep", "dirs") // all shards
+	waitOutput(t, c, "more transactions", "status")
+
+	nodes := c.Nodes() // those that have met the bug come first, as the runbook says
+	if !strings.Contains(nodes[0].LastLog(), "has stopped a replica") {
+		slices.Reverse(nodes)
+	}
+	for i, n := range nodes {
+		if n.Err() != nil {
+			t.Fatalf("%s has ended: %v", n.Name(), n.Err())
+		}
+		waitOutput(t, c, "", "node", "ok-to-stop", n.Addr)
+		require.NoError(t, n.Stop())
+		if i == 0 {
+			checkRescue(t, c, n)
+			startNode(t, n) // with the same program
+			awaitProbe(t, n, "/readyz?redundant")
+			require.NoError(t, n.Stop())
+		}
+		n.Bin = binaries
+		startNode(t, n)
+	}
+	waitHealthy(t, c)
+	if got := run(t, c, "cat", anna+"/kept"); got != sh(t, "cat %s", content) {
+		t.Errorf("the file in the stopped shard has %d other bytes", len(got))
+	}
+	waitOutput(t, c, "bug-in-apply", "ls", anna)
+	run(t, c, "scrub", anna)
+	run(t, c, "fsck")
+	text, err := os.ReadFile(traces)
+	require.NoError(t, err)
+	if all := strings.Count(string(text), "[contained]"); all < 3 || all != strings.Count(string(text), "panic: planted") {
+		t.Errorf("the nodes have contained\n%s", text)
+	}
+}
+
+func mkdirOutsideRootShard(t *testing.T, cl *client.Client) (path string) {
+	for i := 0; ; i++ {
+		name := fmt.Sprint("anna", i)
+		a, err := cl.Mkdir(t.Context(), eggs.Root, name, client.CreateOptions{Mode: 0o755})
+		require.NoError(t, err)
+		if a.ID.Shard() != eggs.Root.Shard() {
+			return "/" + name
+		}
+	}
+}
+
+// checkRescue makes a backup of a stopped node that has the entry in its log.
+func checkRescue(t *testing.T, c *cluster.Cluster, n *cluster.Node) {
+	file := filepath.Join(t.TempDir(), "rescue.backup")
+	out := sh(t, "%s=%s %s= %s/eggsnode --data %s --export %s 2>&1", // eggs would drop the variables
+		patch.Variable, mutants.Panics.Name, programs.TracesVariable, n.Bin, n.Data, file)
+	if !regexp.MustCompile(`does not have entries \d+ to \d+ of group \d+: internal error in raftshard`).MatchString(out) {
+		t.Errorf("eggs backup --data:\n%s", out)
+	}
+	run(t, c, "restore", "--check", file)
+}
+
+func awaitProbe(t *testing.T, n *cluster.Node, path string) {
+	wait.NoError(t, path+" succeeds", func() error {
+		r, err := http.Get("http://" + n.HTTP + path)
+		if err != nil {
+			return err
+		}
+		defer r.Body.Close()
+		if text, _ := io.ReadAll(r.Body); r.StatusCode != http.StatusOK {
+			time.Sleep(pollPause)
+			return fmt.Errorf("%s", text)
+		}
+		return nil
+	})
+}
