@@ -23,7 +23,7 @@ func (c *CDC) awaitShards(ctx context.Context, r *wire.CdcRequest) error {
 	if c.leaderless == nil {
 		return nil
 	}
-	ids := inodesOf(r)
+	ids := append(inodesOf(r), c.unnamedTarget(ctx, r.GetRmdir()))
 	for began := time.Now(); ; {
 		i := slices.IndexFunc(ids, func(id uint64) bool { return id != 0 && c.leaderless(eggs.InodeID(id).Shard()) })
 		if i < 0 {
@@ -34,6 +34,22 @@ func (c *CDC) awaitShards(ctx context.Context, r *wire.CdcRequest) error {
 			return eggs.E("cdc.Do", eggs.Unavailable, "group "+group.String()+" has no leader")
 		}
 	}
+}
+
+// unnamedTarget returns the directory that an rmdir without a target would remove, if that may matter. Otherwise it
+// returns 0.
+func (c *CDC) unnamedTarget(ctx context.Context, op *wire.Rmdir) uint64 {
+	if op == nil || op.Target != 0 || c.query == nil {
+		return 0
+	}
+	parent, without := eggs.InodeID(op.Dir).Shard(), c.shardsWithoutLeader()
+	if len(without) == 0 || slices.Contains(without, byte(parent)) {
+		return 0
+	}
+	a, _ := c.query(ctx, &wire.ShardQuery{ // the transaction meets its errors again
+		Shard: uint32(parent), Query: &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{Dir: op.Dir, Name: op.Name}},
+	})
+	return a.GetLookup().GetTarget()
 }
 
 // inodesOf returns the inodes in whose shards a request has steps, as far as it names them. Some may be 0.
@@ -60,11 +76,15 @@ func inodesOf(r *wire.CdcRequest) []uint64 {
 }
 
 // shardsToAvoid returns the value of CdcEntry.Avoid.
-func (c *CDC) shardsToAvoid(entry *wire.CdcEntry) (shards []byte) {
+func (c *CDC) shardsToAvoid(entry *wire.CdcEntry) []byte {
 	isMkdir := func(r *wire.CdcRequest) bool { return r.GetMkdir() != nil }
 	if c.leaderless == nil || entry.Version < wire.AvoidShardsVersion || !slices.ContainsFunc(entry.Begin, isMkdir) {
 		return nil
 	}
+	return c.shardsWithoutLeader()
+}
+
+func (c *CDC) shardsWithoutLeader() (shards []byte) {
 	for s := range eggs.Shards {
 		if c.leaderless(eggs.ShardID(s)) {
 			shards = append(shards, byte(s))

@@ -63,8 +63,11 @@ func TestTransactionsNeedLeaders(t *testing.T) {
 		if reply, err := w.try(answered); reply.GetId() != id {
 			t.Errorf("the retry of an answered request: %v, %v", reply, err)
 		}
+		c.query = func(context.Context, *wire.ShardQuery) (*wire.ShardAnswer, error) {
+			return &wire.ShardAnswer{Answer: &wire.ShardAnswer_Lookup{Lookup: &wire.Entry{Target: dir}}}, nil
+		}
 		for _, r := range []*wire.CdcRequest{
-			mkdir(dir, "d"), rmdir(root, "d", dir), rename(root, "a", dir, "b", false), unlink(root, "moved", file, 1),
+			rmdir(root, "d", 0), mkdir(dir, "d"), rmdir(root, "d", dir), rename(root, "a", dir, "b", false), unlink(root, "moved", file, 1),
 		} {
 			if _, err := w.try(w.number(r)); !errors.Is(err, eggs.Unavailable) || c.machine.unfinished() > 0 {
 				t.Errorf("%v: %v, and %d transactions", r, err, c.machine.unfinished())

@@ -59,14 +59,19 @@ func (r *replicas) isStopped(id eggs.GroupID) bool {
 // not met the bug itself sees only that there is no leader. It also ends the node if that may cure a replica.
 func (n *Node) watchStopped(ctx context.Context) {
 	r := n.replicas
+	var mayExit time.Time // since when
 	backoff.Every(ctx, stoppedEvery, func(ctx context.Context) {
 		own := r.stopped()
 		nodes := n.askGroups(ctx, n.votersOfSuspects(own))
 		r.lostToBugs.Store(new(health.StoppedGroups(nodes)))
-		for _, g := range own {
-			if time.Since(g.Stopped().At) > exitWait(nodes, n.id) && restartHelps(g, nodes) {
-				n.exitFor(ctx, g)
-			}
+		i := slices.IndexFunc(own, func(g *raftgroup.Group) bool { return restartHelps(g, nodes) })
+		switch {
+		case i < 0 || isNeeded(n.id, n.router.Facts(), n.aliveNodes()):
+			mayExit = time.Time{}
+		case mayExit.IsZero():
+			mayExit = time.Now()
+		case time.Since(mayExit) > exitWait(nodes, n.id):
+			n.exitFor(ctx, own[i])
 		}
 	})
 }
@@ -77,8 +82,11 @@ func (n *Node) votersOfSuspects(own []*raftgroup.Group) map[uint64]bool {
 	for _, g := range own {
 		suspects = append(suspects, g.ID())
 	}
+	// Relays don't tell a node without replicas that a group has no leader.
+	isStuck := func(d *wire.DiskStatus) bool { return d.Scrub.GetChecking() && d.Scrub.Error != "" }
+	all := len(n.replicas.host.Groups()) == 0 && slices.ContainsFunc(n.blocks.Disks(), isStuck)
 	for g, leader := range slices.Backward(n.replicas.Leaders()) { // the coordinator first
-		if leader == 0 {
+		if leader == 0 || all {
 			suspects = append(suspects, eggs.GroupID(g))
 		}
 	}
@@ -121,7 +129,7 @@ func (n *Node) askGroups(ctx context.Context, nodes map[uint64]bool) []*wire.Nod
 	return all
 }
 
-// exitWait returns how long after the stop of a replica it is a node's turn to exit.
+// exitWait returns how long a node that may exit waits for its turn.
 func exitWait(nodes []*wire.NodeStatus, me eggs.NodeID) time.Duration {
 	wait := exitDelay
 	for _, n := range nodes {
@@ -162,11 +170,8 @@ func wentOn(group eggs.GroupID, entry uint64, nodes []*wire.NodeStatus) bool {
 }
 
 // exitFor ends the node, so that its service manager starts the replica again. It does nothing within an hour of the
-// last such exit, or while groups need this node because another one is down.
+// last such exit.
 func (n *Node) exitFor(ctx context.Context, g *raftgroup.Group) {
-	if isNeeded(n.id, n.router.Facts(), n.aliveNodes()) {
-		return
-	}
 	allowed, err := n.stats.outages.ClaimExit(n.clock.Now())
 	if err != nil {
 		n.log.Warn("the node does not exit for its stopped replica, since it can't record that", "err", err)

@@ -2,12 +2,17 @@ package raftgroup
 
 import (
 	"errors"
+	"io"
+	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/raft/raftlog"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/testing/require"
@@ -67,5 +72,47 @@ func TestOfflineReplay(t *testing.T) {
 	}
 	if _, err := o.Replay(9, concatenator{}); !errors.Is(err, eggs.NotExist) {
 		t.Errorf("an empty replica: %v", err)
+	}
+}
+
+// A rescue stops before an entry that panics or hangs, and names it. After a hang it has to begin again.
+func TestOfflineStopsBeforeBug(t *testing.T) {
+	for _, hangs := range []bool{false, true} {
+		inBubble(t, func(t *testing.T) {
+			c := startTestCluster(t, 1, 1, nil)
+			x := c.nodes[0]
+			for _, entry := range []string{"before=1", "bug=1", "after=1"} {
+				require.NoError(t, c.put(0, entry, time.Second))
+			}
+			synctest.Wait()
+			var buggy gate
+			if buggy.buggy.Store(true); hangs {
+				defer buggy.hang()()
+			}
+			hung := map[eggs.GroupID]uint64{}
+			replay := func() (*Offline, *statestore.Group, error) {
+				dir := t.TempDir()
+				require.NoError(t, os.CopyFS(dir, os.DirFS(x.dir)))
+				o, err := OpenOffline(dir, nil, nil)
+				require.NoError(t, err)
+				t.Cleanup(func() { o.Close() })
+				o.Bugs, o.Hung = bug.NewLog(io.Discard), hung
+				state, err := o.Replay(0, kvMachine{&buggy})
+				return o, state, err
+			}
+			o, state, err := replay()
+			if errors.Is(err, statestore.ErrHung) != hangs {
+				t.Fatalf("hangs %v: %v", hangs, err)
+			} else if hangs {
+				o, state, err = replay()
+			}
+			require.NoError(t, err)
+			view := state.View()
+			defer view.Close()
+			has := func(key string) bool { _, ok := view.Get([]byte(key)); return ok }
+			if !has("before") || has("bug") || has("after") || len(o.Omitted) != 1 {
+				t.Errorf("before %v, bug %v, after %v; omitted: %q", has("before"), has("bug"), has("after"), o.Omitted)
+			}
+		})
 	}
 }

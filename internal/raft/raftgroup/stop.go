@@ -1,8 +1,6 @@
 package raftgroup
 
 import (
-	"time"
-
 	"eggsfs/internal/bug"
 )
 
@@ -10,7 +8,6 @@ import (
 type Stop struct {
 	Bug   *bug.Error
 	Entry uint64 // at which the machine failed; 0: the bug was in a request or in the leader's work
-	At    time.Time
 }
 
 // Stop ends this replica because of a bug in the code that serves it, until the node starts again. See "Stopped
@@ -18,7 +15,7 @@ type Stop struct {
 func (g *Group) Stop(cause *bug.Error) { g.stopAt(0, cause) }
 
 func (g *Group) stopAt(entry uint64, cause *bug.Error) {
-	if !g.stop.CompareAndSwap(nil, &Stop{Bug: cause, Entry: entry, At: time.Now()}) {
+	if !g.stop.CompareAndSwap(nil, &Stop{Bug: cause, Entry: entry}) {
 		return
 	}
 	g.cancel()

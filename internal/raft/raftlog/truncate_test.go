@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
@@ -107,6 +108,7 @@ func TestIdleLogIsNotRewritten(t *testing.T) {
 
 // A rewritten entry voids its group's later ones. So a power loss at any step must find all of them old, or all new.
 func TestPowerFailsWhileHeldEntriesMove(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	path, mem := filepath.Join(dir, "raft.log"), vfs.NewCrashableMem()
 	require.NoError(t, mem.MkdirAll(dir, 0o700))
@@ -122,29 +124,33 @@ func TestPowerFailsWhileHeldEntriesMove(t *testing.T) {
 			images = append(images, image{bolt: usedPages(t, path), mem: clone})
 		}
 	}
-	o := Options{NoSync: true, segment: 256 << 10, fs: stepFS{mem, take}}
+	o := Options{NoSync: true, segment: 8 << 20, fs: stepFS{mem, take}}
 	o.move = func(f func() error) error {
-		defer take()
 		mu.Lock()
 		defer mu.Unlock()
 		return f()
 	}
-	l := &heldLog{Log: openTestLog(t, path, o), t: t, stopped: 2, entries: 100, size: 4 << 10}
+	l := &heldLog{Log: openTestLog(t, path, o), t: t, stopped: 2, entries: 80, size: batchBytes / 64} // a frame each
 	l.stopGroups()
-	l.write(700)
+	for range 6 {
+		l.write(64)
+	}
 	l.moveEverything()
 	mu.Lock()
 	watching = true
 	mu.Unlock()
 	freed := l.truncate(64 << 10)
-	l.moveEverything()
+	take()
+	mu.Lock()
+	watching = false
+	mu.Unlock()
 	l.Close()
 	if freed == 0 || len(images) < 4 {
 		t.Fatalf("%d bytes were freed, in %d steps", freed, len(images))
 	}
 	for _, m := range images {
 		require.NoError(t, os.WriteFile(path, m.bolt, 0o600))
-		after := openTestLog(t, path, Options{NoSync: true, segment: 256 << 10, fs: m.mem, MustExist: true})
+		after := openTestLog(t, path, Options{NoSync: true, segment: 8 << 20, fs: m.mem, MustExist: true})
 		l.check(after)
 		if last, _ := after.Group(0).LastIndex(); last != l.durable[0] {
 			t.Errorf("the running group ends at %d, not %d", last, l.durable[0])

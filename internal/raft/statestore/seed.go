@@ -2,6 +2,7 @@ package statestore
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -71,7 +72,7 @@ func (g *Group) TryAppend(data []byte, bugs *bug.Log) (any, error) {
 // ErrHung says that an entry does not return. Its group can't be used any more.
 var ErrHung = errors.New("an entry does not return")
 
-// hungAfter is longer than any entry takes, also on a hard disk with a cold cache.
+// hungAfter is longer than any entry takes, apart from its waits for the store.
 const hungAfter = 30 * time.Second
 
 // TryAlone applies one entry to a state that has no other replica. After a caught panic the entry has no effect, and
@@ -80,9 +81,10 @@ func (g *Group) TryAlone(l *raft.Log, bugs *bug.Log) (answer any, err error) {
 	if bugs == nil {
 		return g.Apply(l), nil
 	}
-	done := make(chan error, 1)
+	done, label := make(chan error, 1), fmt.Sprintf("apply entry %d of group %s alone", l.Index, g.id)
 	var answers []any
 	go func() {
+		bug.Label(label)
 		var caught *bug.Error
 		if answers, _, caught = g.TryBatch([]*raft.Log{l}, bugs); caught != nil {
 			g.restored()
@@ -90,13 +92,17 @@ func (g *Group) TryAlone(l *raft.Log, bugs *bug.Log) (answer any, err error) {
 		}
 		close(done)
 	}()
-	select {
-	case err := <-done:
-		if err != nil {
-			return nil, err
+	for checks := 1; ; checks++ { // they are counted, since the process may have been suspended
+		select {
+		case err := <-done:
+			if err != nil {
+				return nil, err
+			}
+			return answers[0], nil
+		case <-time.After(time.Second):
 		}
-		return answers[0], nil
-	case <-time.After(hungAfter):
-		return nil, ErrHung
+		if checks%int(hungAfter/time.Second) == 0 && bugs.Hung(label) != nil {
+			return nil, ErrHung
+		}
 	}
 }
