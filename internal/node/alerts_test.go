@@ -14,6 +14,7 @@ import (
 	"eggsfs/blockd"
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/metrics/alerts"
 	"eggsfs/internal/node/clock"
@@ -83,6 +84,13 @@ var counterparts = map[string]struct {
 		for age := range int64(16) {
 			s.Minutes = append(s.Minutes, &wire.Minute{Number: s.in.Now.Std().Unix()/60 - age, Queries: 1000, Failed: 20})
 		}
+	}},
+	"EggsGroupStopped": {"group-stopped", func(s alertScene) { s.Groups[0].State = health.StateStopped }},
+	"EggsBug": {"bug", func(s alertScene) {
+		s.report(bugProblem("n", "f", bug.Count{Times: 1}))
+	}},
+	"EggsReplicaStopped": {"replica-stopped", func(s alertScene) {
+		s.report(s.node.stoppedProblem("n", "f", []string{"group 7"}))
 	}},
 	"EggsMirrorLagging": {"mirrors-lagging", func(s alertScene) {
 		s.Mirrors = &wire.MirrorSummary{Lagging: 1, Mirrors: []*wire.MirrorStatus{{}}}

@@ -63,7 +63,7 @@ func (n *Node) watchStopped(ctx context.Context) {
 	backoff.Every(ctx, stoppedEvery, func(ctx context.Context) {
 		own := r.stopped()
 		nodes := n.askGroups(ctx, n.votersOfSuspects(own))
-		r.lostToBugs.Store(new(health.StoppedGroups(nodes)))
+		r.lostToBugs.Store(new(stillStopped(r.stoppedGroups(), nodes)))
 		i := slices.IndexFunc(own, func(g *raftgroup.Group) bool { return restartHelps(g, nodes) })
 		switch {
 		case i < 0 || isNeeded(n.id, n.router.Facts(), n.aliveNodes()):
@@ -74,6 +74,22 @@ func (n *Node) watchStopped(ctx context.Context) {
 			n.exitFor(ctx, own[i])
 		}
 	})
+}
+
+// stillStopped returns the stopped groups. One stays stopped until it has a leader, also while a node that has met the
+// bug is down for its correction.
+func stillStopped(before []eggs.GroupID, nodes []*wire.NodeStatus) []eggs.GroupID {
+	all := slices.Clone(before)
+	for _, n := range nodes {
+		for _, g := range n.Groups {
+			if i := slices.Index(all, eggs.GroupID(g.Group)); i >= 0 && g.State == "leader" {
+				all = slices.Delete(all, i, i+1)
+			}
+		}
+	}
+	all = append(all, health.StoppedGroups(nodes)...)
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // votersOfSuspects returns the nodes that vote in groups which have no leader, or a stopped replica: usually none.
@@ -205,24 +221,35 @@ func (n *Node) bugProblems(me string) (all []*wire.Problem) {
 		stopped[stop.Bug.Func] = append(stopped[stop.Bug.Func], where)
 	}
 	for _, f := range slices.Sorted(maps.Keys(stopped)) {
-		all = append(all, &wire.Problem{
-			Code: "replica-stopped", Subject: me + ":" + f,
-			What: fmt.Sprintf("a bug in %s has stopped replicas on node %s: %s", f, me, health.Abridged(stopped[f])),
-			Doing: "if the other replicas go on, the node restarts to try again, at most hourly " +
-				"(docs/runbook/group-stopped.md)",
-		})
+		all = append(all, n.stoppedProblem(me, f, stopped[f]))
 	}
 	counts := n.cfg.Bugs.Counts()
 	for _, f := range slices.Sorted(maps.Keys(counts)) {
 		if c := counts[f]; stopped[f] == nil && time.Since(c.Last) < bugShown {
-			all = append(all, &wire.Problem{
-				Code: "bug", Subject: me + ":" + f,
-				What:  fmt.Sprintf("node %s has met a bug in %s, %s", me, f, display.Count(c.Times, "time")),
-				Doing: "that work has failed, and other work goes on: report it (docs/runbook/bug-report.md)",
-			})
+			all = append(all, bugProblem(me, f, c))
 		}
 	}
 	return all
+}
+
+func (n *Node) stoppedProblem(me, function string, replicas []string) *wire.Problem {
+	doing := "the node restarts to try again, at most hourly"
+	if n.stats.outages.HasJustExited(n.clock.Now()) {
+		doing = "restart the node: it has done so by itself within the last hour"
+	}
+	return &wire.Problem{
+		Code: "replica-stopped", Subject: me + ":" + function,
+		What:  fmt.Sprintf("a bug in %s has stopped replicas on node %s: %s", function, me, health.Abridged(replicas)),
+		Doing: "if the other replicas go on, " + doing + " (docs/runbook/group-stopped.md)",
+	}
+}
+
+func bugProblem(me, function string, c bug.Count) *wire.Problem {
+	return &wire.Problem{
+		Code: "bug", Subject: me + ":" + function,
+		What:  fmt.Sprintf("node %s has met a bug in %s, %s", me, function, display.Count(c.Times, "time")),
+		Doing: "that work has failed, and other work goes on: report it (docs/runbook/bug-report.md)",
+	}
 }
 
 func (n *Node) measureBugs(to metrics.Sink) {

@@ -76,7 +76,9 @@ func (e *diagnosis) reportStopped(groups []eggs.GroupID) {
 	for _, g := range groups {
 		names = append(names, g.String())
 	}
-	if groups[0] != eggs.CDCGroup {
+	if slices.Contains(groups, eggs.Root.Shard().Group()) {
+		effects = append(effects, "no path can be read or written, since the root directory is in one of them")
+	} else if groups[0] != eggs.CDCGroup {
 		effects = append(effects, "their directories, and all below these, can't be read or written")
 	}
 	if slices.Contains(groups, eggs.CDCGroup) {

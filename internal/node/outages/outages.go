@@ -32,7 +32,7 @@ const (
 	ofNode = 0 // in place of a disk's id
 )
 
-// Record has the recent outages. One goroutine updates it, and any may call Warnings and ClaimExit.
+// Record has the recent outages. One goroutine updates it, and any may call the other methods.
 type Record struct {
 	path   string
 	opened map[uint64]int64 // by the disks that were served at the last call of Observe
@@ -75,10 +75,21 @@ func (r *Record) Stop() error {
 	return r.save()
 }
 
+// HasJustExited reports whether ClaimExit refuses because of the last exit.
+func (r *Record) HasJustExited(now eggs.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.hasJustExited(now)
+}
+
+func (r *Record) hasJustExited(now eggs.Time) bool {
+	return time.Duration(now-r.stored.Exited).Abs() < exitEvery
+}
+
 // ClaimExit reports whether the node may exit in order to start a stopped replica again, and records that it does.
 func (r *Record) ClaimExit(now eggs.Time) (bool, error) {
 	r.mu.Lock()
-	allowed := r.path != "" && time.Duration(now-r.stored.Exited).Abs() >= exitEvery
+	allowed := r.path != "" && !r.hasJustExited(now)
 	if allowed {
 		r.stored.Exited = now
 	}

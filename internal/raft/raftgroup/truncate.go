@@ -48,7 +48,7 @@ type truncator struct {
 	archive func() // saves entries before they are truncated
 
 	again  int64     // up to this many bytes of the log another try is useless
-	heldAt time.Time // when a truncation last left the log above its limit
+	heldAt time.Time // when a truncation last left the log above its limit, although no receiver needed it
 }
 
 func newTruncator(s *store, limits TruncateLimits, logger *slog.Logger) *truncator {
@@ -91,7 +91,7 @@ func (t *truncator) run() (int64, error) {
 	t.archive()
 	freed, err := t.log.Truncate(t.limits.Tail, &durable)
 	t.again = t.log.Bytes() + t.limits.Limit/4 // a useless flush each second would make many small tables
-	if t.heldAt = (time.Time{}); t.log.Bytes() > t.limits.Limit {
+	if t.heldAt = (time.Time{}); needed == nil && t.log.Bytes() > t.limits.Limit {
 		t.heldAt = time.Now()
 	}
 	return freed, err
