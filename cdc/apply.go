@@ -242,6 +242,22 @@ func (a *applier) nextDirectory() eggs.InodeID {
 	}
 }
 
+// choosesShard reports whether a mkdir has a wish for its shard. It then gets no preallocated inode.
+func choosesShard(op *wire.Mkdir) bool { return op.GetNear() != 0 || op.GetSpread() }
+
+// chosenDirectory returns a new id for such a mkdir. The hashes of consecutive numbers spread directories evenly.
+func (a *applier) chosenDirectory(op *wire.Mkdir) eggs.InodeID {
+	wanted := eggs.InodeID(op.Near).Shard()
+	anyShard := op.Near == 0 || avoids(a.avoid, wanted)
+	for {
+		id := eggs.MakeInodeID(eggs.KindDirectory, a.state.NextDirectory)
+		a.state.NextDirectory++
+		if fits := anyShard || id.Shard() == wanted; fits && !avoids(a.avoid, id.Shard()) {
+			return id
+		}
+	}
+}
+
 // nextOfEntry is nextDirectory of earlier versions: only directories that one entry begins are together.
 func (a *applier) nextOfEntry() eggs.InodeID {
 	together := 16

@@ -66,6 +66,8 @@
 // created exactly once, and an abandoned one is gone at the end: its transaction is unfinished until then, so its shard
 // remembers the steps. There is never an inode that no transaction knows of.
 //
+// A mkdir that asks for a shard, or for any but that of the previous directories, claims none: see chosenDirectory.
+//
 // # Shards without a leader
 //
 // The leader begins no transaction in such a shard, and its entries name those shards, so that new directories get no

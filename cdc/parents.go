@@ -14,7 +14,11 @@ import (
 func (a *applier) reserveParent(r *wire.CdcRequest, rec *wire.CdcTransaction) *wire.Error {
 	switch op := r.Op.(type) {
 	case *wire.CdcRequest_Mkdir:
-		a.claim(a.preallocated, rec)
+		if choosesShard(op.Mkdir) && a.version >= wire.HomesVersion {
+			rec.Id = uint64(a.chosenDirectory(op.Mkdir))
+		} else {
+			a.claim(a.preallocated, rec)
+		}
 		a.setParent(rec.Id, op.Mkdir.Dir, volumeOfNew(rec.Id, op.Mkdir))
 	case *wire.CdcRequest_RenameDirectory:
 		return a.reserveMoved(op.RenameDirectory, a.hides(r, op.RenameDirectory.Target))

@@ -55,7 +55,8 @@ func (e *engine) claimPreallocated(entry *wire.CdcEntry) []*inodeCreation {
 	var early []int // of claimed, those that are created now
 	mkdirs := 0
 	for i, r := range entry.Begin {
-		if op := r.GetMkdir(); op == nil || op.NewVolume != nil { // the inode of a volume's root may be refused
+		op := r.GetMkdir()
+		if op == nil || choosesShard(op) || op.NewVolume != nil { // the inode of a volume's root may be refused
 			continue
 		}
 		mkdirs++

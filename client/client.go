@@ -221,7 +221,7 @@ func New(o Options) (*Client, error) {
 	c.policy = policyCache{
 		lru.New[eggs.InodeID, ownTags](dirs), lru.New[eggs.InodeID, effective](dirs),
 		&parentCache{byDir: lru.New[eggs.InodeID, seenParent](dirs)},
-		lru.New[eggs.InodeID, eggs.InodeID](dirs),
+		lru.New[eggs.InodeID, eggs.InodeID](dirs), lru.New[eggs.InodeID, homeSize](capacity.Of(maxHomes)),
 	}
 	c.quotas = c.newQuotaCaches()
 	c.load = newLoadCounter(o.Router)

@@ -67,9 +67,15 @@ func (c *Client) checkStoredVersion(ctx context.Context, dir eggs.InodeID) error
 		"uses protocol %d, and the limit stored needs %d unless the directory is the root of a volume")
 }
 
-// checkBudgetVersion fails with Kind Version while a node is too old for the policy history.
-func (c *Client) checkBudgetVersion(ctx context.Context) error {
-	return c.checkProtocol(ctx, wire.BudgetVersion, "uses protocol %d, and the policy history needs %d")
+// checkNewerTags fails with Kind Version while a node is too old for the tag history or shards, if p has it.
+func (c *Client) checkNewerTags(ctx context.Context, p *wire.Policies) error {
+	switch {
+	case p.GetShards() != nil:
+		return c.checkProtocol(ctx, wire.HomesVersion, "uses protocol %d, and the policy shards needs %d")
+	case p.GetHistory() != nil:
+		return c.checkProtocol(ctx, wire.BudgetVersion, "uses protocol %d, and the policy history needs %d")
+	}
+	return nil
 }
 
 // CheckSnapshots fails with Kind Version while a node is too old for named snapshots.

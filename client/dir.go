@@ -96,6 +96,9 @@ func (c *Client) ReadDirFiles(ctx context.Context, dir eggs.InodeID, after uint6
 	if err != nil {
 		return nil, 0, false, fail("ReadDir", dir, "", err)
 	}
+	if c.leased != nil && after == 0 {
+		c.leased.holder.Load().noteListed(dir, page.owner)
+	}
 	ctx, cancel := context.WithTimeout(ctx, foreignAttrWait)
 	defer cancel()
 	_ = c.fillAttrs(ctx, page.entries, false) // the listing is complete without them
@@ -176,6 +179,9 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 		return Attr{}, failIn("Mkdir", dir, name, err)
 	}
 	mkdir := &wire.Mkdir{Dir: uint64(dir), Name: name, Mode: p.Mode, Uid: o.UID, Gid: p.GID, Xattrs: p.namedValues()}
+	if err := c.chooseShard(ctx, mkdir); err != nil {
+		return Attr{}, failIn("Mkdir", dir, name, err)
+	}
 	if private.Options(&o).ChangeableFiles && c.registrations.TakesDelegations() {
 		mkdir.Delegate = &wire.Delegate{Postpones: true} // registration.Table.Transact completes it
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"testing"
 	"time"
 
 	"eggsfs/eggs"
@@ -53,3 +54,23 @@ func ProbeNow(c *Client) { c.blocks.ProbeNow() }
 
 // ReplaceHolder gives the client a new identity as a lease holder, as a change with an unknown outcome does.
 func (c *Client) ReplaceHolder() { c.leased.holder.Load().replace() }
+
+// SetMaxHomeEntries lowers the size up to which a home stays in one shard, for one test.
+func SetMaxHomeEntries(t *testing.T, n int64) {
+	was := maxHomeEntries
+	t.Cleanup(func() { maxHomeEntries = was })
+	maxHomeEntries = n
+}
+
+// LeasedDirs counts the leased directories of a tree that has no gap in its leases.
+func (c *Client) LeasedDirs(top eggs.InodeID) (n int) {
+	h := c.leased.holder.Load()
+	if len(h.uncached([]eggs.InodeID{top}, 0)) > 0 {
+		return 0
+	}
+	list, _, _, _ := cacheOf(h).List(uint64(top), 0, walkNames)
+	for _, dir := range subdirsOf(list) {
+		n += c.LeasedDirs(dir)
+	}
+	return n + 1
+}

@@ -71,15 +71,31 @@ func (h *holder) fillFar(ctx context.Context, entries []Entry) error {
 	return g.Wait()
 }
 
+// mayLease reports whether a shard's leader can recall this holder, and is near enough for a lease to be of use.
+func (h *holder) mayLease(ctx context.Context, shard eggs.ShardID) bool {
+	n := h.node(shard.Group())
+	if n == nil || !n.ready(ctx) {
+		return false
+	}
+	late := n.late.Load()
+	if late {
+		n.startRenewal()
+	}
+	return !late
+}
+
+// queryLeases sends a Stat that leases.
+func (h *holder) queryLeases(ctx context.Context, shard eggs.ShardID, stat *wire.Stat) ([]*wire.Browsed, error) {
+	ans, err := h.c.direct.query(ctx, &wire.ShardQuery{
+		Shard: uint32(shard), Holder: h.id, Client: h.c.registrations.Client(),
+		Query: &wire.ShardQuery_Stat{Stat: stat},
+	})
+	return ans.GetStat().GetLeased(), err
+}
+
 // leaseFar is fillFar for entries of one shard that are not cached.
 func (h *holder) leaseFar(ctx context.Context, shard eggs.ShardID, entries []*Entry) error {
-	if len(entries) == 0 || !h.c.leasesFiles() {
-		return nil
-	}
-	if n := h.node(shard.Group()); n == nil || !n.ready(ctx) {
-		return nil
-	} else if n.late.Load() {
-		n.startRenewal()
+	if len(entries) == 0 || !h.c.leasesFiles() || !h.mayLease(ctx, shard) {
 		return nil
 	}
 	stat := &wire.Stat{Lease: true}
@@ -94,11 +110,7 @@ func (h *holder) leaseFar(ctx context.Context, shard eggs.ShardID, entries []*En
 	for i, id := range stat.Ids {
 		requests[i], names[i] = cache.Begin(), cache.Moved(id)
 	}
-	ans, err := h.c.direct.query(ctx, &wire.ShardQuery{
-		Shard: uint32(shard), Holder: h.id, Client: h.c.registrations.Client(),
-		Query: &wire.ShardQuery_Stat{Stat: stat},
-	})
-	all := ans.GetStat().GetLeased()
+	all, err := h.queryLeases(ctx, shard, stat)
 	if len(all) != len(entries) {
 		all = make([]*wire.Browsed, len(entries))
 	}

@@ -23,6 +23,7 @@ type holder struct {
 	mu      sync.Mutex
 	nodes   map[eggs.NodeID]*leaseNode
 	subdirs subdirScan
+	walk    treeWalk
 	misses  lru.Cache[eggs.InodeID, *missedDir]
 }
 
@@ -33,8 +34,8 @@ func cacheOf(h *holder) *lease.Cache[Attr] { return h.cache.(*lease.Cache[Attr])
 func newHolder(l *leased) *holder {
 	return &holder{
 		c: l.c, layer: l, id: l.c.o.Random() | 1, nodes: map[eggs.NodeID]*leaseNode{},
-		misses: lru.New[eggs.InodeID, *missedDir](capacity.Of(maxMissedDirs)),
-		cache:  lease.NewCache(l.c.o.Clock, func(a *Attr) int64 { return int64(a.orderTime()) }),
+		misses: lru.New[eggs.InodeID, *missedDir](capacity.Of(maxMissedDirs)), walk: newTreeWalk(),
+		cache: lease.NewCache(l.c.o.Clock, func(a *Attr) int64 { return int64(a.orderTime()) }),
 	}
 }
 

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -51,7 +52,8 @@ func (l *leased) lookupName(ctx context.Context, dir eggs.InodeID, name string) 
 	h := l.holder.Load()
 	e, err := l.findName(ctx, h, dir, name)
 	if err == nil && e.Attr == nil && e.Target.IsDir() {
-		if _, state, _ := cacheOf(h).Attr(uint64(e.Target)); state == lease.Miss {
+		_, state, _ := cacheOf(h).Attr(uint64(e.Target))
+		if state == lease.Miss && !h.leaseAhead(ctx, dir, e.Target) {
 			h.subdirMissed(dir, e.Cursor)
 		}
 	}
@@ -169,6 +171,13 @@ func (l *leased) statMany(ctx context.Context, ids []eggs.InodeID) ([]Attr, erro
 		default:
 			rest, restIDs = append(rest, i), append(restIDs, id)
 		}
+	}
+	if len(dirs) > 1 {
+		var missing []eggs.InodeID
+		for _, i := range dirs {
+			missing = append(missing, ids[i])
+		}
+		h.leaseDirs(ctx, h.uncached(slices.DeleteFunc(missing, eggs.InodeID.IsAnchor), 0))
 	}
 	g, groupCtx := errgroup.WithContext(ctx)
 	for _, i := range dirs {

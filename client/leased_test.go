@@ -64,7 +64,7 @@ func leasing(t *testing.T) (w *memcluster.World, a, b *client.Client, dir eggs.I
 	return w, a, b, dir
 }
 
-// TestSecondWalk: a walk over a tree costs a request for each directory, and the next one none.
+// TestSecondWalk: a walk over a tree costs a request for each level and shard, and the next one none.
 func TestSecondWalk(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w, a, b, dir := leasing(t)
@@ -103,7 +103,7 @@ func TestSecondWalk(t *testing.T) {
 			}
 			return n
 		}
-		for i, want := range []int{dirs + 1, 0} {
+		for i, want := range []int{2, 0} {
 			before := w.Count(wire.MethodShardQuery)
 			if n := walk(dir); n != dirs*(files+1) {
 				t.Fatalf("found %d names", n)
@@ -132,14 +132,14 @@ func TestSubdirectoryPrefetch(t *testing.T) {
 		for i, e := range entries {
 			if i == looks {
 				wait.Until(t, "all directories are fetched", func() bool {
-					return w.Count(wire.MethodShardQuery) >= before+1+dirs
+					return b.LeasedDirs(dir) == 1+dirs
 				})
 			}
 			if found, err := b.Lookup(bg, dir, e.Name); err != nil || found.Attr == nil || found.Attr.ID != e.Target {
 				t.Fatal(found, err)
 			}
 		}
-		if n := w.Count(wire.MethodShardQuery) - before; n > 1+dirs+looks {
+		if n := w.Count(wire.MethodShardQuery) - before; n > 1+looks {
 			t.Errorf("%d requests for %d subdirectories", n, dirs)
 		}
 	})

@@ -2,8 +2,12 @@ package client
 
 import (
 	"context"
+	"slices"
+	"strings"
+	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
 
@@ -16,6 +20,10 @@ import (
 func (c *Client) ReadDirByName(ctx context.Context, dir eggs.InodeID, from string, limit int) (
 	entries []Entry, end bool, err error,
 ) {
+	if entries, ok := c.cachedByName(ctx, dir, from); ok {
+		n := min(len(entries), max(limit, 1))
+		return entries[:n], n == len(entries), fail("ReadDirByName", dir, "", c.fillAttrs(ctx, entries[:n], true))
+	}
 	for {
 		page, err := c.queryDir(ctx, &wire.ReadDir{
 			Dir: uint64(dir), ByName: true, AfterName: from, Limit: uint32(max(limit, 1)), Attrs: true,
@@ -31,6 +39,39 @@ func (c *Client) ReadDirByName(ctx context.Context, dir eggs.InodeID, from strin
 			return nil, false, fail("ReadDirByName", dir, "", err)
 		}
 	}
+}
+
+// maxSortedNames is the size up to which a leased directory is sorted here, for each page.
+const maxSortedNames = 128
+
+// cachedByName lists the rest of a small directory whose names are all leased.
+func (c *Client) cachedByName(ctx context.Context, dir eggs.InodeID, from string) (all []Entry, ok bool) {
+	if c.leased == nil {
+		return nil, false
+	}
+	var list []lease.Entry[Attr]
+	h := c.leased.holder.Load()
+	hit := h.hit(ctx, dir, func() (state lease.State, left time.Duration) {
+		list, ok, state, left = cacheOf(h).List(uint64(dir), 0, maxSortedNames)
+		return state, left
+	})
+	if !hit || !ok {
+		return nil, false
+	}
+	for _, cached := range list {
+		if e := entryFrom(cached); sortName(&e) > from {
+			all = append(all, e)
+		}
+	}
+	slices.SortFunc(all, func(a, b Entry) int { return strings.Compare(sortName(&a), sortName(&b)) })
+	return all, true
+}
+
+func sortName(e *Entry) string {
+	if e.Target.IsDir() {
+		return e.Name + "/"
+	}
+	return e.Name
 }
 
 // orderNames builds a directory's index by name.

@@ -35,6 +35,7 @@ type policyCache struct {
 	effective lru.Cache[eggs.InodeID, effective]
 	parents   *parentCache
 	resized   lru.Cache[eggs.InodeID, eggs.InodeID] // by anchor: the directory that counts its next version already
+	homes     lru.Cache[eggs.InodeID, homeSize]
 }
 
 type ownTags struct {
@@ -53,7 +54,9 @@ type effective struct {
 	quotas       []*quota.Cache // of all quotas on the way up, nearest first
 	links        []uint64       // as Attr.ofDir.linkDirs
 	volume       eggs.InodeID
-	replica      bool // the volume is one
+	replica      bool         // the volume is one
+	home         eggs.InodeID // that the directory is or lies in; 0: none, or it has homes itself
+	hasHomes     bool         // it has the policy shards
 	until        time.Time
 }
 
@@ -108,7 +111,7 @@ func (c *Client) inherit(ctx context.Context, dir eggs.InodeID, tagsOf tagSource
 	now := time.Now()
 	f := effective{p: c.defaults(), until: now.Add(PolicyKeep)}
 	missing := tagsAll
-	at := dir
+	at, below := dir, eggs.InodeID(0)
 	for range policyDepth {
 		own, err := tagsOf(ctx, at, now)
 		if at != dir && dir.IsAnchor() && eggs.KindOf(err) == eggs.NotExist {
@@ -130,10 +133,13 @@ func (c *Client) inherit(ctx context.Context, dir eggs.InodeID, tagsOf tagSource
 		if own.quota != nil {
 			f.quotas = append(f.quotas, own.quota)
 		}
+		if isNearest := f.home == 0 && !f.hasHomes; isNearest && own.tags.GetShards().GetPerSubdirectory() {
+			f.home, f.hasHomes = below, at == dir
+		}
 		if own.owner == 0 {
 			break
 		}
-		at = own.owner
+		at, below = own.owner, at
 	}
 	f.defaultSpans = missing&TagSpan != 0
 	c.policy.effective.Add(dir, f)
@@ -230,7 +236,7 @@ func (c *Client) defaults() eggs.Policies {
 
 // SetPolicy replaces the directory's own tags that are present in p. clear names tags that it shall inherit again. A
 // quota without limits ends the quota. Kind Version when a node of the cluster is too old for the tags files,
-// versions, stored or history. An anchor has tags only while its file has several names: otherwise Kind NotDir.
+// versions, stored, history or shards. An anchor has tags only while its file has several names: otherwise Kind NotDir.
 func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Policies,
 	clear uint32,
 ) error {
@@ -249,10 +255,8 @@ func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Polici
 			return fail("SetPolicy", dir, "", err)
 		}
 	}
-	if p.GetHistory() != nil {
-		if err := c.checkBudgetVersion(ctx); err != nil {
-			return fail("SetPolicy", dir, "", err)
-		}
+	if err := c.checkNewerTags(ctx, p); err != nil {
+		return fail("SetPolicy", dir, "", err)
 	}
 	_, err := c.Shard(ctx, dir.Shard(), &wire.Verb{Verb: &wire.Verb_SetPolicy{
 		SetPolicy: &wire.SetPolicy{Dir: uint64(dir), Policies: p, Clear: clear},

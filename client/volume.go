@@ -94,10 +94,8 @@ func (c *Client) makeVolume(ctx context.Context, dir eggs.InodeID, name string, 
 	if err := cmp.Or(eggs.CheckName(name), c.CheckVolumes(ctx)); err != nil {
 		return Attr{}, err
 	}
-	if p.GetHistory() != nil {
-		if err := c.checkBudgetVersion(ctx); err != nil {
-			return Attr{}, err
-		}
+	if err := c.checkNewerTags(ctx, p); err != nil {
+		return Attr{}, err
 	}
 	f, err := c.inherit(ctx, dir, c.fetchTags)
 	if err != nil {
@@ -132,7 +130,7 @@ func volumeTags(own *wire.Policies, parent effective) *wire.Policies {
 		Snapshot: cmp.Or(own.GetSnapshot(), inherited.Snapshot), Span: cmp.Or(own.GetSpan(), inherited.Span),
 		Stripe: cmp.Or(own.GetStripe(), inherited.Stripe), Inline: cmp.Or(own.GetInline(), inherited.Inline),
 		Files: cmp.Or(own.GetFiles(), inherited.Files), Versions: cmp.Or(own.GetVersions(), inherited.Versions),
-		Quota: own.GetQuota(), Stored: own.GetStored(), History: own.GetHistory(),
+		Quota: own.GetQuota(), Stored: own.GetStored(), History: own.GetHistory(), Shards: own.GetShards(),
 	}
 }
 

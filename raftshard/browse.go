@@ -66,7 +66,10 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 // browsesOf returns a Browse for each inode that a query asks to lease.
 func browsesOf(q *wire.ShardQuery) (all []*wire.Browse, err error) {
 	v := q.GetStat()
-	isPlainDir := func(id uint64) bool { return eggs.InodeID(id).IsDir() && !eggs.InodeID(id).IsAnchor() }
+	isWrongKind := func(id uint64) bool {
+		isPlainDir := eggs.InodeID(id).IsDir() && !eggs.InodeID(id).IsAnchor()
+		return isPlainDir != v.GetAhead()
+	}
 	switch {
 	case q.GetBrowse() != nil:
 		return []*wire.Browse{q.GetBrowse()}, nil
@@ -75,13 +78,22 @@ func browsesOf(q *wire.ShardQuery) (all []*wire.Browse, err error) {
 	case len(v.Ids) > lease.MaxBatch:
 		return nil, fail(eggs.TooLarge, 0, "",
 			fmt.Sprintf("a Stat leases at most %d ids, not %d", lease.MaxBatch, len(v.Ids)))
-	case v.At != 0 || v.Epoch != 0 || v.Presences || v.EarlierAccess || slices.ContainsFunc(v.Ids, isPlainDir):
-		return nil, fail(eggs.Invalid, 0, "", "a Stat leases only the current attributes of files and anchors")
+	case v.At != 0 || v.Epoch != 0 || v.Presences || v.EarlierAccess || slices.ContainsFunc(v.Ids, isWrongKind):
+		return nil, fail(eggs.Invalid, 0, "",
+			"a Stat leases only current attributes: of files and anchors, or ahead of directories")
 	}
 	for _, id := range v.Ids {
 		all = append(all, &wire.Browse{Dir: id, Limit: 1, Holder: q.Holder, Client: q.Client})
 	}
 	return all, nil
+}
+
+// withoutExclusive removes the directories with an exclusive lease from a query that leases ahead. Their holders would
+// have to commit what write-behind has pending, for a walk that may never come there.
+func (s *Shard) withoutExclusive(q *wire.ShardQuery) {
+	if v, t := q.GetStat(), s.leases.Load(); v.GetAhead() && t != nil {
+		v.Ids = slices.DeleteFunc(slices.Clone(v.Ids), t.Exclusive)
+	}
 }
 
 // grantAll calls grant for each of browsesOf.
@@ -97,14 +109,17 @@ func (s *Shard) grantAll(ctx context.Context, q *wire.ShardQuery) (all []*grante
 	return all, nil
 }
 
-// browseMany answers a Stat that leases anchors and moved files.
+// browseMany answers a Stat that leases anchors and moved files, or directories ahead.
 func (a *query) browseMany(ctx context.Context, q *wire.ShardQuery, leased []*granted) error {
 	asked, err := browsesOf(q)
 	if err != nil {
 		return err
 	}
-	out := &wire.Attrs{}
+	out, ahead, size := &wire.Attrs{}, q.GetStat().GetAhead(), 0
 	for i, b := range asked {
+		if ahead && (leased[i] == nil || size > maxAnswer) {
+			continue
+		}
 		one := &wire.Browsed{}
 		if id := eggs.InodeID(b.Dir); !id.IsDir() {
 			one = a.browseFile(id, leased[i])
@@ -113,7 +128,11 @@ func (a *query) browseMany(ctx context.Context, q *wire.ShardQuery, leased []*gr
 		} else if eggs.KindOf(err) != eggs.NotExist {
 			return err
 		}
-		out.Leased = append(out.Leased, one)
+		if !ahead {
+			out.Leased = append(out.Leased, one)
+		} else if one.Lease != nil { // without one it has not waited for a delegate's postponed files
+			out.Leased, size = append(out.Leased, one), size+one.SizeVT()
+		}
 	}
 	a.answer.Answer = &wire.ShardAnswer_Stat{Stat: out}
 	return nil

@@ -110,7 +110,7 @@ func (a *apply) removeOwner(v *wire.RemoveOwner) (*wire.Result, error) {
 // plain reports whether a directory has nothing but its names, owner and permissions.
 func (a *apply) plain(d *DirectoryRecord) bool {
 	hasXattrs := slices.ContainsFunc(d.Xattrs, func(x *Xattr) bool { return !isStoredACL(x) || !a.knowsVolumes() })
-	hasLimits := d.MaxBytes != 0 || d.MaxFiles != 0 || d.MaxStored != 0 || d.MaxHistory != 0
+	hasLimits := d.MaxBytes != 0 || d.MaxFiles != 0 || d.MaxStored != 0 || d.MaxHistory != 0 || d.HasHomes
 	return !hasXattrs && len(d.Policies) == 0 && !hasLimits
 }
 
@@ -242,11 +242,17 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 	if h := v.Policies.GetHistory(); h != nil && a.knowsBudgets() {
 		d.MaxHistory = h.MaxBytes
 	}
+	if s := v.Policies.GetShards(); s != nil && a.knowsHomes() {
+		d.HasHomes = s.PerSubdirectory
+	}
 	*stored, d.Left = encode(own), 0
 	d.setCtime(a.now)
 	a.dirs.touch(a.tx, id)
 	return nil, nil
 }
+
+// knowsHomes reports whether all replicas know the policy shards: see knowsVersions.
+func (a *apply) knowsHomes() bool { return a.version() >= wire.HomesVersion }
 
 func policies(id eggs.InodeID, stored []byte) (*wire.Policies, error) {
 	p := &wire.Policies{}

@@ -67,6 +67,7 @@ func (s *Shard) leaseTable(ctx context.Context) (*leaseTable, error) {
 	t.Table = lease.NewTable(ready, behind, func(holder uint64, r lease.Recall) {
 		s.holders.Recall(holder, s.wireRecall(term, r))
 	})
+	s.budget.Add(s.id, t.Table)
 	s.leases.Store(t)
 	if len(behind) > 0 {
 		go s.stopOnPanic(func() { s.dropSilent(t) })

@@ -187,6 +187,10 @@ func dirAttr(r statestore.Reader, id eggs.InodeID, d *DirectoryRecord) *wire.Att
 		at.Policies = cmp.Or(at.Policies, &wire.Policies{})
 		at.Policies.History = &wire.HistoryPolicy{MaxBytes: d.MaxHistory}
 	}
+	if d.HasHomes {
+		at.Policies = cmp.Or(at.Policies, &wire.Policies{})
+		at.Policies.Shards = &wire.ShardsPolicy{PerSubdirectory: true}
+	}
 	return at
 }
 

@@ -49,6 +49,18 @@ func (m *DirectoryRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.HasHomes {
+		i--
+		if m.HasHomes {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xa0
+	}
 	if m.NearLimit {
 		i--
 		if m.NearLimit {
@@ -2262,6 +2274,9 @@ func (m *DirectoryRecord) SizeVT() (n int) {
 	if m.NearLimit {
 		n += 3
 	}
+	if m.HasHomes {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3828,6 +3843,26 @@ func (m *DirectoryRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.NearLimit = bool(v != 0)
+		case 52:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HasHomes", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.HasHomes = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -78,7 +78,8 @@ type Config struct {
 	Bugs *bug.Log
 	Stop func(*bug.Error)
 
-	Holders Holders // nil: no directory is leased, and no client is recalled or evicted
+	Holders Holders       // nil: no directory is leased, and no client is recalled or evicted
+	Budget  *lease.Budget // of the leases of all shards of the node; nil: one of its own
 
 	// Version returns the cluster's version, in which entries are written. nil: the lowest that this binary speaks.
 	Version func() uint32
@@ -130,6 +131,7 @@ type Shard struct {
 	stop func(*bug.Error)
 
 	holders   Holders
+	budget    *lease.Budget
 	leases    atomic.Pointer[leaseTable] // of the last leadership
 	newLeases sync.Mutex
 
@@ -143,6 +145,9 @@ func New(c Config) *Shard {
 		clock: c.Clock, logger: c.Logger, holders: c.Holders, topology: c.Topology, writable: c.Writable,
 		evicted: c.Evicted, keysRead: c.KeysRead, bugs: c.Bugs, stop: c.Stop,
 		peers: c.Peers, notingReads: make(chan struct{}, 1),
+	}
+	if s.budget = c.Budget; s.budget == nil {
+		s.budget = lease.NewBudget(lease.MinBudget)
 	}
 	if s.peers == nil {
 		s.peers = noPeers

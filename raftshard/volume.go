@@ -171,6 +171,7 @@ func (a *apply) initVolume(id eggs.InodeID, d *DirectoryRecord, p *wire.Policies
 	if a.knowsBudgets() {
 		d.MaxHistory = p.GetHistory().GetMaxBytes()
 	}
+	d.HasHomes = p.GetShards().GetPerSubdirectory() && a.knowsHomes()
 	return nil
 }
 
@@ -188,6 +189,8 @@ func (a *apply) checkVolumePolicy(id eggs.InodeID, d *DirectoryRecord, v *wire.S
 		return fail(eggs.Invalid, id, "", "a file with hard links has no limit stored of its own")
 	case id.IsAnchor() && v.Policies.GetHistory() != nil && a.knowsBudgets():
 		return fail(eggs.Invalid, id, "", "a file with hard links has no budget of its own")
+	case id.IsAnchor() && v.Policies.GetShards() != nil && a.knowsHomes():
+		return fail(eggs.NotDir, id, "", "only directories have the policy shards")
 	case !root && v.Policies.GetStored() != nil && a.knowsVolumes() && !a.countsRetained():
 		return fail(eggs.Invalid, id, "", "only the root of a volume has the limit stored")
 	}

@@ -743,9 +743,12 @@ type Mkdir struct {
 	Gid      uint32                 `protobuf:"varint,5,opt,name=gid,proto3" json:"gid,omitempty"`
 	Delegate *Delegate              `protobuf:"bytes,6,opt,name=delegate,proto3" json:"delegate,omitempty"` // since version 8
 	// Since version 15.
-	Volume        uint64        `protobuf:"fixed64,7,opt,name=volume,proto3" json:"volume,omitempty"`                      // that dir is in. The leader sets it, whatever the request had
-	NewVolume     *Policies     `protobuf:"bytes,8,opt,name=new_volume,json=newVolume,proto3" json:"new_volume,omitempty"` // the directory is the root of a new volume, with these policies. They have the tag snapshot
-	Xattrs        []*NamedValue `protobuf:"bytes,9,rep,name=xattrs,proto3" json:"xattrs,omitempty"`
+	Volume    uint64        `protobuf:"fixed64,7,opt,name=volume,proto3" json:"volume,omitempty"`                      // that dir is in. The leader sets it, whatever the request had
+	NewVolume *Policies     `protobuf:"bytes,8,opt,name=new_volume,json=newVolume,proto3" json:"new_volume,omitempty"` // the directory is the root of a new volume, with these policies. They have the tag snapshot
+	Xattrs    []*NamedValue `protobuf:"bytes,9,rep,name=xattrs,proto3" json:"xattrs,omitempty"`
+	// Hints for the new id. Since version 30.
+	Near          uint64 `protobuf:"fixed64,10,opt,name=near,proto3" json:"near,omitempty"`    // in the shard of this inode
+	Spread        bool   `protobuf:"varint,11,opt,name=spread,proto3" json:"spread,omitempty"` // in any shard, and not beside the previous directories
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -841,6 +844,20 @@ func (x *Mkdir) GetXattrs() []*NamedValue {
 		return x.Xattrs
 	}
 	return nil
+}
+
+func (x *Mkdir) GetNear() uint64 {
+	if x != nil {
+		return x.Near
+	}
+	return 0
+}
+
+func (x *Mkdir) GetSpread() bool {
+	if x != nil {
+		return x.Spread
+	}
+	return false
 }
 
 // Rmdir removes an empty directory. A target of 0 matches any. plain is as in RemoveOwner. With volume (since version
@@ -3781,7 +3798,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	" \x01(\v2\x18.eggs.wire.NamedSnapshotR\bsnapshot\x12)\n" +
 	"\x06mirror\x18\v \x01(\v2\x11.eggs.wire.MirrorR\x06mirror\x12.\n" +
 	"\n" +
-	"new_places\x18\f \x03(\v2\x0f.eggs.wire.LinkR\tnewPlaces\"\x91\x02\n" +
+	"new_places\x18\f \x03(\v2\x0f.eggs.wire.LinkR\tnewPlaces\"\xbd\x02\n" +
 	"\x05Mkdir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3792,7 +3809,10 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x06volume\x18\a \x01(\x06R\x06volume\x122\n" +
 	"\n" +
 	"new_volume\x18\b \x01(\v2\x13.eggs.wire.PoliciesR\tnewVolume\x12-\n" +
-	"\x06xattrs\x18\t \x03(\v2\x15.eggs.wire.NamedValueR\x06xattrs\"s\n" +
+	"\x06xattrs\x18\t \x03(\v2\x15.eggs.wire.NamedValueR\x06xattrs\x12\x12\n" +
+	"\x04near\x18\n" +
+	" \x01(\x06R\x04near\x12\x16\n" +
+	"\x06spread\x18\v \x01(\bR\x06spread\"s\n" +
 	"\x05Rmdir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +

@@ -1195,6 +1195,7 @@ type Policies struct {
 	Versions      *VersionsPolicy        `protobuf:"bytes,7,opt,name=versions,proto3" json:"versions,omitempty"` // since version 11
 	Stored        *StoredPolicy          `protobuf:"bytes,8,opt,name=stored,proto3" json:"stored,omitempty"`     // applies like quota. Of a volume's root since version 15, of any directory since 27
 	History       *HistoryPolicy         `protobuf:"bytes,9,opt,name=history,proto3" json:"history,omitempty"`   // not overridden by a nearer one either. Since version 29
+	Shards        *ShardsPolicy          `protobuf:"bytes,10,opt,name=shards,proto3" json:"shards,omitempty"`    // the nearest one applies. Since version 30
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1292,6 +1293,58 @@ func (x *Policies) GetHistory() *HistoryPolicy {
 	return nil
 }
 
+func (x *Policies) GetShards() *ShardsPolicy {
+	if x != nil {
+		return x.Shards
+	}
+	return nil
+}
+
+// ShardsPolicy keeps the tree of each subdirectory in that subdirectory's shard. false is no policy.
+type ShardsPolicy struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	PerSubdirectory bool                   `protobuf:"varint,1,opt,name=per_subdirectory,json=perSubdirectory,proto3" json:"per_subdirectory,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ShardsPolicy) Reset() {
+	*x = ShardsPolicy{}
+	mi := &file_wire_common_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardsPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardsPolicy) ProtoMessage() {}
+
+func (x *ShardsPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardsPolicy.ProtoReflect.Descriptor instead.
+func (*ShardsPolicy) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ShardsPolicy) GetPerSubdirectory() bool {
+	if x != nil {
+		return x.PerSubdirectory
+	}
+	return false
+}
+
 // HistoryPolicy is a budget for the Usage.retained of a directory, above which the collector erases early; 0 is none.
 type HistoryPolicy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1302,7 +1355,7 @@ type HistoryPolicy struct {
 
 func (x *HistoryPolicy) Reset() {
 	*x = HistoryPolicy{}
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1314,7 +1367,7 @@ func (x *HistoryPolicy) String() string {
 func (*HistoryPolicy) ProtoMessage() {}
 
 func (x *HistoryPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1327,7 +1380,7 @@ func (x *HistoryPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryPolicy.ProtoReflect.Descriptor instead.
 func (*HistoryPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{12}
+	return file_wire_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *HistoryPolicy) GetMaxBytes() uint64 {
@@ -1347,7 +1400,7 @@ type StoredPolicy struct {
 
 func (x *StoredPolicy) Reset() {
 	*x = StoredPolicy{}
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1412,7 @@ func (x *StoredPolicy) String() string {
 func (*StoredPolicy) ProtoMessage() {}
 
 func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1425,7 @@ func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPolicy.ProtoReflect.Descriptor instead.
 func (*StoredPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{13}
+	return file_wire_common_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StoredPolicy) GetMaxBytes() uint64 {
@@ -1392,7 +1445,7 @@ type SnapshotPolicy struct {
 
 func (x *SnapshotPolicy) Reset() {
 	*x = SnapshotPolicy{}
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1457,7 @@ func (x *SnapshotPolicy) String() string {
 func (*SnapshotPolicy) ProtoMessage() {}
 
 func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1470,7 @@ func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPolicy.ProtoReflect.Descriptor instead.
 func (*SnapshotPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{14}
+	return file_wire_common_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SnapshotPolicy) GetKeepForNs() int64 {
@@ -1443,7 +1496,7 @@ type SpanPolicy struct {
 
 func (x *SpanPolicy) Reset() {
 	*x = SpanPolicy{}
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1455,7 +1508,7 @@ func (x *SpanPolicy) String() string {
 func (*SpanPolicy) ProtoMessage() {}
 
 func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1468,7 +1521,7 @@ func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanPolicy.ProtoReflect.Descriptor instead.
 func (*SpanPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{15}
+	return file_wire_common_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SpanPolicy) GetClasses() []*SpanClass {
@@ -1490,7 +1543,7 @@ type SpanClass struct {
 
 func (x *SpanClass) Reset() {
 	*x = SpanClass{}
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1502,7 +1555,7 @@ func (x *SpanClass) String() string {
 func (*SpanClass) ProtoMessage() {}
 
 func (x *SpanClass) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1515,7 +1568,7 @@ func (x *SpanClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanClass.ProtoReflect.Descriptor instead.
 func (*SpanClass) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{16}
+	return file_wire_common_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SpanClass) GetMaxSize() uint64 {
@@ -1555,7 +1608,7 @@ type StripePolicy struct {
 
 func (x *StripePolicy) Reset() {
 	*x = StripePolicy{}
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1567,7 +1620,7 @@ func (x *StripePolicy) String() string {
 func (*StripePolicy) ProtoMessage() {}
 
 func (x *StripePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1633,7 @@ func (x *StripePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripePolicy.ProtoReflect.Descriptor instead.
 func (*StripePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{17}
+	return file_wire_common_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StripePolicy) GetCellSize() uint32 {
@@ -1599,7 +1652,7 @@ type InlinePolicy struct {
 
 func (x *InlinePolicy) Reset() {
 	*x = InlinePolicy{}
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1611,7 +1664,7 @@ func (x *InlinePolicy) String() string {
 func (*InlinePolicy) ProtoMessage() {}
 
 func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1624,7 +1677,7 @@ func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinePolicy.ProtoReflect.Descriptor instead.
 func (*InlinePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{18}
+	return file_wire_common_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *InlinePolicy) GetMaxSize() uint32 {
@@ -1644,7 +1697,7 @@ type FilesPolicy struct {
 
 func (x *FilesPolicy) Reset() {
 	*x = FilesPolicy{}
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +1709,7 @@ func (x *FilesPolicy) String() string {
 func (*FilesPolicy) ProtoMessage() {}
 
 func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1669,7 +1722,7 @@ func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesPolicy.ProtoReflect.Descriptor instead.
 func (*FilesPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{19}
+	return file_wire_common_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FilesPolicy) GetChangeable() bool {
@@ -1690,7 +1743,7 @@ type VersionsPolicy struct {
 
 func (x *VersionsPolicy) Reset() {
 	*x = VersionsPolicy{}
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1702,7 +1755,7 @@ func (x *VersionsPolicy) String() string {
 func (*VersionsPolicy) ProtoMessage() {}
 
 func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1715,7 +1768,7 @@ func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsPolicy.ProtoReflect.Descriptor instead.
 func (*VersionsPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{20}
+	return file_wire_common_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VersionsPolicy) GetDeletable() bool {
@@ -1737,7 +1790,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +1802,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +1815,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{21}
+	return file_wire_common_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ObjectLock) GetUntil() int64 {
@@ -1797,7 +1850,7 @@ type QuotaPolicy struct {
 
 func (x *QuotaPolicy) Reset() {
 	*x = QuotaPolicy{}
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1809,7 +1862,7 @@ func (x *QuotaPolicy) String() string {
 func (*QuotaPolicy) ProtoMessage() {}
 
 func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1822,7 +1875,7 @@ func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaPolicy.ProtoReflect.Descriptor instead.
 func (*QuotaPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{22}
+	return file_wire_common_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *QuotaPolicy) GetMaxBytes() uint64 {
@@ -1850,7 +1903,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_wire_common_proto_msgTypes[23]
+	mi := &file_wire_common_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +1915,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[23]
+	mi := &file_wire_common_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +1928,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{23}
+	return file_wire_common_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Tally) GetFiles() uint64 {
@@ -1912,7 +1965,7 @@ type Safety struct {
 
 func (x *Safety) Reset() {
 	*x = Safety{}
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1924,7 +1977,7 @@ func (x *Safety) String() string {
 func (*Safety) ProtoMessage() {}
 
 func (x *Safety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1937,7 +1990,7 @@ func (x *Safety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safety.ProtoReflect.Descriptor instead.
 func (*Safety) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{24}
+	return file_wire_common_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Safety) GetLost() *Tally {
@@ -2033,7 +2086,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_wire_common_proto_msgTypes[25]
+	mi := &file_wire_common_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2045,7 +2098,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[25]
+	mi := &file_wire_common_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2058,7 +2111,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{25}
+	return file_wire_common_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Span) GetOffset() uint64 {
@@ -2159,7 +2212,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_wire_common_proto_msgTypes[26]
+	mi := &file_wire_common_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2224,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[26]
+	mi := &file_wire_common_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2237,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{26}
+	return file_wire_common_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Location) GetD() uint32 {
@@ -2240,7 +2293,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_wire_common_proto_msgTypes[27]
+	mi := &file_wire_common_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2252,7 +2305,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[27]
+	mi := &file_wire_common_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2265,7 +2318,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{27}
+	return file_wire_common_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Block) GetDisk() uint64 {
@@ -2307,7 +2360,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_wire_common_proto_msgTypes[28]
+	mi := &file_wire_common_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2319,7 +2372,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[28]
+	mi := &file_wire_common_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2332,7 +2385,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{28}
+	return file_wire_common_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Certificate) GetDisk() uint64 {
@@ -2403,7 +2456,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_wire_common_proto_msgTypes[29]
+	mi := &file_wire_common_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2415,7 +2468,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[29]
+	mi := &file_wire_common_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2428,7 +2481,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{29}
+	return file_wire_common_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Proof) GetDisk() uint64 {
@@ -2565,7 +2618,7 @@ const file_wire_common_proto_rawDesc = "" +
 	"\vdirectories\x18\x02 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x14\n" +
 	"\x05stamp\x18\x04 \x01(\x03R\x05stamp\x12\x1a\n" +
-	"\bretained\x18\x05 \x01(\x04R\bretained\"\xc6\x03\n" +
+	"\bretained\x18\x05 \x01(\x04R\bretained\"\xf7\x03\n" +
 	"\bPolicies\x125\n" +
 	"\bsnapshot\x18\x01 \x01(\v2\x19.eggs.wire.SnapshotPolicyR\bsnapshot\x12)\n" +
 	"\x04span\x18\x02 \x01(\v2\x15.eggs.wire.SpanPolicyR\x04span\x12/\n" +
@@ -2575,7 +2628,11 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x05files\x18\x06 \x01(\v2\x16.eggs.wire.FilesPolicyR\x05files\x125\n" +
 	"\bversions\x18\a \x01(\v2\x19.eggs.wire.VersionsPolicyR\bversions\x12/\n" +
 	"\x06stored\x18\b \x01(\v2\x17.eggs.wire.StoredPolicyR\x06stored\x122\n" +
-	"\ahistory\x18\t \x01(\v2\x18.eggs.wire.HistoryPolicyR\ahistory\",\n" +
+	"\ahistory\x18\t \x01(\v2\x18.eggs.wire.HistoryPolicyR\ahistory\x12/\n" +
+	"\x06shards\x18\n" +
+	" \x01(\v2\x17.eggs.wire.ShardsPolicyR\x06shards\"9\n" +
+	"\fShardsPolicy\x12)\n" +
+	"\x10per_subdirectory\x18\x01 \x01(\bR\x0fperSubdirectory\",\n" +
 	"\rHistoryPolicy\x12\x1b\n" +
 	"\tmax_bytes\x18\x01 \x01(\x04R\bmaxBytes\"+\n" +
 	"\fStoredPolicy\x12\x1b\n" +
@@ -2686,7 +2743,7 @@ func file_wire_common_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_wire_common_proto_goTypes = []any{
 	(SpanState)(0),         // 0: eggs.wire.SpanState
 	(*Error)(nil),          // 1: eggs.wire.Error
@@ -2701,59 +2758,61 @@ var file_wire_common_proto_goTypes = []any{
 	(*VolumeList)(nil),     // 10: eggs.wire.VolumeList
 	(*Usage)(nil),          // 11: eggs.wire.Usage
 	(*Policies)(nil),       // 12: eggs.wire.Policies
-	(*HistoryPolicy)(nil),  // 13: eggs.wire.HistoryPolicy
-	(*StoredPolicy)(nil),   // 14: eggs.wire.StoredPolicy
-	(*SnapshotPolicy)(nil), // 15: eggs.wire.SnapshotPolicy
-	(*SpanPolicy)(nil),     // 16: eggs.wire.SpanPolicy
-	(*SpanClass)(nil),      // 17: eggs.wire.SpanClass
-	(*StripePolicy)(nil),   // 18: eggs.wire.StripePolicy
-	(*InlinePolicy)(nil),   // 19: eggs.wire.InlinePolicy
-	(*FilesPolicy)(nil),    // 20: eggs.wire.FilesPolicy
-	(*VersionsPolicy)(nil), // 21: eggs.wire.VersionsPolicy
-	(*ObjectLock)(nil),     // 22: eggs.wire.ObjectLock
-	(*QuotaPolicy)(nil),    // 23: eggs.wire.QuotaPolicy
-	(*Tally)(nil),          // 24: eggs.wire.Tally
-	(*Safety)(nil),         // 25: eggs.wire.Safety
-	(*Span)(nil),           // 26: eggs.wire.Span
-	(*Location)(nil),       // 27: eggs.wire.Location
-	(*Block)(nil),          // 28: eggs.wire.Block
-	(*Certificate)(nil),    // 29: eggs.wire.Certificate
-	(*Proof)(nil),          // 30: eggs.wire.Proof
-	nil,                    // 31: eggs.wire.Attr.XattrsEntry
+	(*ShardsPolicy)(nil),   // 13: eggs.wire.ShardsPolicy
+	(*HistoryPolicy)(nil),  // 14: eggs.wire.HistoryPolicy
+	(*StoredPolicy)(nil),   // 15: eggs.wire.StoredPolicy
+	(*SnapshotPolicy)(nil), // 16: eggs.wire.SnapshotPolicy
+	(*SpanPolicy)(nil),     // 17: eggs.wire.SpanPolicy
+	(*SpanClass)(nil),      // 18: eggs.wire.SpanClass
+	(*StripePolicy)(nil),   // 19: eggs.wire.StripePolicy
+	(*InlinePolicy)(nil),   // 20: eggs.wire.InlinePolicy
+	(*FilesPolicy)(nil),    // 21: eggs.wire.FilesPolicy
+	(*VersionsPolicy)(nil), // 22: eggs.wire.VersionsPolicy
+	(*ObjectLock)(nil),     // 23: eggs.wire.ObjectLock
+	(*QuotaPolicy)(nil),    // 24: eggs.wire.QuotaPolicy
+	(*Tally)(nil),          // 25: eggs.wire.Tally
+	(*Safety)(nil),         // 26: eggs.wire.Safety
+	(*Span)(nil),           // 27: eggs.wire.Span
+	(*Location)(nil),       // 28: eggs.wire.Location
+	(*Block)(nil),          // 29: eggs.wire.Block
+	(*Certificate)(nil),    // 30: eggs.wire.Certificate
+	(*Proof)(nil),          // 31: eggs.wire.Proof
+	nil,                    // 32: eggs.wire.Attr.XattrsEntry
 }
 var file_wire_common_proto_depIdxs = []int32{
 	12, // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
-	31, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
+	32, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
 	11, // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
 	7,  // 3: eggs.wire.Attr.presences:type_name -> eggs.wire.Presence
 	6,  // 4: eggs.wire.Attr.history:type_name -> eggs.wire.AttrHistory
 	5,  // 5: eggs.wire.Attr.earlier_access:type_name -> eggs.wire.EarlierAccess
 	9,  // 6: eggs.wire.VolumeList.volumes:type_name -> eggs.wire.VolumeStatus
-	15, // 7: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	16, // 8: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
-	18, // 9: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
-	19, // 10: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
-	23, // 11: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
-	20, // 12: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
-	21, // 13: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
-	14, // 14: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
-	13, // 15: eggs.wire.Policies.history:type_name -> eggs.wire.HistoryPolicy
-	17, // 16: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
-	24, // 17: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
-	24, // 18: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
-	24, // 19: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
-	24, // 20: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
-	24, // 21: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
-	24, // 22: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
-	24, // 23: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
-	27, // 24: eggs.wire.Span.locations:type_name -> eggs.wire.Location
-	0,  // 25: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
-	28, // 26: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	16, // 7: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	17, // 8: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
+	19, // 9: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
+	20, // 10: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
+	24, // 11: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
+	21, // 12: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
+	22, // 13: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
+	15, // 14: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
+	14, // 15: eggs.wire.Policies.history:type_name -> eggs.wire.HistoryPolicy
+	13, // 16: eggs.wire.Policies.shards:type_name -> eggs.wire.ShardsPolicy
+	18, // 17: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
+	25, // 18: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
+	25, // 19: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
+	25, // 20: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
+	25, // 21: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
+	25, // 22: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
+	25, // 23: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
+	25, // 24: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
+	28, // 25: eggs.wire.Span.locations:type_name -> eggs.wire.Location
+	0,  // 26: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
+	29, // 27: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_wire_common_proto_init() }
@@ -2768,7 +2827,7 @@ func file_wire_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_common_proto_rawDesc), len(file_wire_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -11112,7 +11112,10 @@ type Stat struct {
 	Presences     bool   `protobuf:"varint,4,opt,name=presences,proto3" json:"presences,omitempty"`                              // fill those of directories. It recalls no lease, so other attributes may be out of date
 	EarlierAccess bool   `protobuf:"varint,5,opt,name=earlier_access,json=earlierAccess,proto3" json:"earlier_access,omitempty"` // fill those of the attributes. Since version 27
 	// Since version 28.
-	Lease         bool `protobuf:"varint,6,opt,name=lease,proto3" json:"lease,omitempty"` // the ids are at most 512 anchors and moved files, to be leased to ShardQuery.holder. It excludes 2 to 5
+	Lease bool `protobuf:"varint,6,opt,name=lease,proto3" json:"lease,omitempty"` // the ids are at most 512 anchors and moved files, to be leased to ShardQuery.holder. It excludes 2 to 5
+	// With lease: the ids are directories that the holder may never use. The answer has only those that are leased, in
+	// order, and the query recalls no exclusive lease. Since version 30.
+	Ahead         bool `protobuf:"varint,7,opt,name=ahead,proto3" json:"ahead,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11185,6 +11188,13 @@ func (x *Stat) GetEarlierAccess() bool {
 func (x *Stat) GetLease() bool {
 	if x != nil {
 		return x.Lease
+	}
+	return false
+}
+
+func (x *Stat) GetAhead() bool {
+	if x != nil {
+		return x.Ahead
 	}
 	return false
 }
@@ -16228,14 +16238,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	" \x01(\x03R\x06origin\x126\n" +
 	"\vobject_lock\x18\v \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
 	"objectLock\x12\x16\n" +
-	"\x06anchor\x18\f \x01(\x06R\x06anchor\"\x99\x01\n" +
+	"\x06anchor\x18\f \x01(\x06R\x06anchor\"\xaf\x01\n" +
 	"\x04Stat\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x1c\n" +
 	"\tpresences\x18\x04 \x01(\bR\tpresences\x12%\n" +
 	"\x0eearlier_access\x18\x05 \x01(\bR\rearlierAccess\x12\x14\n" +
-	"\x05lease\x18\x06 \x01(\bR\x05lease\"Z\n" +
+	"\x05lease\x18\x06 \x01(\bR\x05lease\x12\x14\n" +
+	"\x05ahead\x18\a \x01(\bR\x05ahead\"Z\n" +
 	"\x05Attrs\x12%\n" +
 	"\x05attrs\x18\x01 \x03(\v2\x0f.eggs.wire.AttrR\x05attrs\x12*\n" +
 	"\x06leased\x18\x02 \x03(\v2\x12.eggs.wire.BrowsedR\x06leased\"\xcf\x01\n" +

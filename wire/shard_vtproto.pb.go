@@ -10792,6 +10792,16 @@ func (m *Stat) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Ahead {
+		i--
+		if m.Ahead {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.Lease {
 		i--
 		if m.Lease {
@@ -19587,6 +19597,9 @@ func (m *Stat) SizeVT() (n int) {
 		n += 2
 	}
 	if m.Lease {
+		n += 2
+	}
+	if m.Ahead {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -44463,6 +44476,26 @@ func (m *Stat) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Lease = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Ahead", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Ahead = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

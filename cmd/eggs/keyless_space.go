@@ -106,7 +106,7 @@ func (o *options) policyOnMount(_ context.Context, a []string) error {
 	if err != nil {
 		return err
 	}
-	return o.showPolicies(p.Tags, quotasOnMount(a[0], p.Quotas), budgets)
+	return o.showPolicies(p.Tags, nil, quotasOnMount(a[0], p.Quotas), budgets)
 }
 
 // dirOfUserPolicy returns the directory among the arguments of policy set, if users may set its tags.

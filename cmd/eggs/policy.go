@@ -35,7 +35,7 @@ func policyGetCommand(o *options) *cobra.Command {
 				return err
 			}
 			if dir.ID.IsAnchor() { // its quotas and budgets are above several paths
-				return o.showPolicies(p, nil, nil)
+				return o.showPolicies(p, nil, nil, nil)
 			}
 			quotas, err := quotasOf(ctx, c, a[0], dir.ID)
 			if err != nil {
@@ -45,20 +45,26 @@ func policyGetCommand(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return o.showPolicies(p, quotas, budgets)
+			return o.showPolicies(p, dir.Policies, quotas, budgets)
 		}),
 	}
 }
 
-func (o *options) showPolicies(p eggs.Policies, quotas []quotaLine, budgets []budgetLine) error {
+// showPolicies prints the effective policies, and of the directory's own tags the one that is not inherited.
+func (o *options) showPolicies(p eggs.Policies, own *wire.Policies, quotas []quotaLine, budgets []budgetLine) error {
+	shards := ""
+	if own.GetShards().GetPerSubdirectory() {
+		shards = policytags.PerSubdirectory
+	}
 	if o.json() {
 		return printJSON(struct {
 			eggs.Policies
 			Quotas  []quotaLine
 			Budgets []budgetLine `json:",omitempty"`
-		}{p, quotas, budgets})
+			Shards  string       `json:",omitempty"`
+		}{p, quotas, budgets, shards})
 	}
-	return printPolicies(p, quotas, budgets)
+	return printPolicies(p, shards, quotas, budgets)
 }
 
 const policySetHelp = `set sets policy tags on DIR. Its subdirectories inherit them.
@@ -100,6 +106,13 @@ Two more tags bound the old versions below DIR. They need the cluster key.
   stored=SIZE         a limit for those and the current files together. It erases nothing:
                       at the limit, writes fail until old versions expire
   history=none, stored=none
+
+One tag chooses the metadata shards of new directories. It needs the cluster key.
+
+  shards=per-subdirectory  keep the tree of each subdirectory of DIR in one shard, up to 500,000
+                      entries. Hard links, moves and rmdir get faster there, and the tree has the
+                      throughput of one leader. It is meant for /home
+  shards=none
 
 The root of a volume inherits neither tags nor limits.
 
@@ -254,7 +267,7 @@ func lossWarning(p *wire.SpanPolicy, disks []*wire.RouteDisk) string {
 	return ""
 }
 
-func printPolicies(p eggs.Policies, quotas []quotaLine, budgets []budgetLine) error {
+func printPolicies(p eggs.Policies, shards string, quotas []quotaLine, budgets []budgetLine) error {
 	w := newTable(stdout, "")
 	if p.Snapshot == retention.UntilDeleted {
 		fmt.Fprintln(w, "snapshot\tkeep until an S3 client or a lifecycle rule deletes the version")
@@ -278,6 +291,9 @@ func printPolicies(p eggs.Policies, quotas []quotaLine, budgets []budgetLine) er
 	fmt.Fprintf(w, "files\t%s\n", files)
 	if p.Versions.Deletable {
 		fmt.Fprintln(w, "versions\tdeletable")
+	}
+	if shards != "" {
+		fmt.Fprintf(w, "shards\t%s\n", shards)
 	}
 	for _, q := range quotas {
 		fmt.Fprintf(w, "quota\t%s\n", q)

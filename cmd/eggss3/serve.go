@@ -67,6 +67,9 @@ func (s *settings) serve(ctx context.Context) (err error) {
 	if s.pprof != "" {
 		go func() { s.log.Warn("the profiler ended", "err", http.ListenAndServe(s.pprof, nil)) }()
 	}
+	if os.Getenv("GOGC") == "" { // as in mounts: a small heap would be collected many times a second
+		debug.SetGCPercent(400)
+	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(heapHeadroom)
 	}

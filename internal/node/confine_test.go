@@ -90,7 +90,7 @@ var idKinds = map[string]string{
 	// A client's id is no secret (docs/adr/0051), but it reaches nothing outside the volume.
 	"client": "client",
 
-	"holder disk disks block blacklist apart gone": "",
+	"holder disk disks block blacklist apart gone near": "",
 }
 
 // otherNumbers are the 64-bit fields of those requests that are not ids.

@@ -116,7 +116,7 @@ func (n *Node) addGroups(groups []int) error {
 			Clock: n.clock.Now, Logger: n.log, Version: n.writes, Holders: &n.replicas.holders,
 			Topology: n.router.Topology, Writable: n.router.Writable, Peers: n.client.Query,
 			Evicted: n.events.admin.Evicted, KeysRead: n.stats.countKeys,
-			Bugs: n.cfg.Bugs, Stop: n.replicas.Group(shard.Group()).Stop,
+			Bugs: n.cfg.Bugs, Stop: n.replicas.Group(shard.Group()).Stop, Budget: n.replicas.leases,
 		}))
 	}
 	if machines[eggs.CDCGroup] != nil {

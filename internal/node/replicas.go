@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"fmt"
+	"math"
+	"runtime/debug"
 	"sync/atomic"
 
 	"eggsfs/cdc"
@@ -21,6 +23,7 @@ type replicas struct {
 	cdc      atomic.Pointer[cdc.CDC]
 	cdcState *cdc.Machine  // is there without a replica of the coordinator, too
 	holders  lease.Streams // of the leases of all shards
+	leases   *lease.Budget
 	changing chan struct{} // holds a token while replicas are started or deleted
 	catchUp  catchUp
 
@@ -28,7 +31,17 @@ type replicas struct {
 }
 
 func newReplicas() *replicas {
-	return &replicas{cdcState: cdc.NewMachine(), changing: make(chan struct{}, 1)}
+	return &replicas{
+		cdcState: cdc.NewMachine(), changing: make(chan struct{}, 1), leases: lease.NewBudget(leaseBytes()),
+	}
+}
+
+// leaseBytes returns the budget for leases: a 64th of the runtime's memory limit, which is --memory-target.
+func leaseBytes() int64 {
+	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
+		return max(limit/64, lease.MinBudget)
+	}
+	return lease.MinBudget
 }
 
 // Group returns the replica of a group, or nil.

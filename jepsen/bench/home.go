@@ -32,6 +32,9 @@ func (e *env) makeHome(ctx context.Context, c *rig) error {
 			return err
 		}
 	}
+	if _, err := c.Eggs(ctx, "policy", "set", "/home", "shards=per-subdirectory"); err != nil && e.programs == e.bin {
+		return err // releases before 0.8 refuse it
+	}
 	_, err := c.Eggs(ctx, "policy", "set", home, "history=200GiB")
 	if err == nil || e.programs == e.bin {
 		return err

@@ -96,6 +96,31 @@ func TestBatchSharesRemovals(t *testing.T) {
 	})
 }
 
+// TestDeepListLeasesAhead: a list of deep keys took a query for each of their directories.
+func TestDeepListLeasesAhead(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := newBubbleStore(t, seed.Get(t))
+		keys := s.putChunks(400)
+		slices.Sort(keys)
+		time.Sleep(time.Minute)
+		cold := gatewayTo(s.w, "/")
+		for i, limit := range []int{200, 5} {
+			before := s.w.Count(wire.MethodShardQuery)
+			in := &s3.ListObjectsV2Input{Bucket: pointer("bkt"), MaxKeys: pointer(int32(1000))}
+			out, err := cold.ListObjectsV2(s.ctx, in)
+			require.NoError(t, err)
+			var got []string
+			for _, o := range out.Contents {
+				got = append(got, *o.Key)
+			}
+			n := s.w.Count(wire.MethodShardQuery) - before
+			if t.Logf("list %d: %d queries", i+1, n); n > limit || !slices.Equal(got, keys) {
+				t.Errorf("it has %d keys, and may take %d queries", len(got), limit)
+			}
+		}
+	})
+}
+
 // TestPutsBesideBatchDelete: two gateways delete batches and put objects in the same directories at once. No put is
 // lost, no empty directory is left, and a mount can finish the file that it is writing.
 func TestPutsBesideBatchDelete(t *testing.T) {

@@ -89,9 +89,12 @@ func (g *Gateway) parent(ctx context.Context, bucket eggs.InodeID, p place) (egg
 func (g *Gateway) makeParent(ctx context.Context, bucket eggs.InodeID, p place, o client.CreateOptions) (
 	eggs.InodeID, error,
 ) {
-	dir := bucket
+	dir, isNew := bucket, false
 	for _, name := range p.dirs {
-		e, err := g.c.Lookup(ctx, dir, name)
+		e, err := client.Entry{}, error(eggs.NotExist)
+		if !isNew {
+			e, err = g.c.Lookup(ctx, dir, name)
+		}
 		if errors.Is(err, eggs.NotExist) {
 			if err = nil; p.dirs[0] != hidden {
 				err = g.permit(ctx, dir, nil, asRm)
@@ -99,7 +102,7 @@ func (g *Gateway) makeParent(ctx context.Context, bucket eggs.InodeID, p place, 
 			if err == nil {
 				e.Target, err = makeDir(ctx, g, bucket, dir, name, o)
 			}
-			if errors.Is(err, eggs.Exist) { // it was created concurrently
+			if isNew = err == nil; errors.Is(err, eggs.Exist) { // it was created concurrently
 				e, err = g.c.Lookup(ctx, dir, name)
 			}
 		}

@@ -1,8 +1,13 @@
 package gateway
 
 import (
+	"context"
+	"slices"
 	"strings"
 	"sync"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 )
 
 // readsAhead is how many directories are read before a cursor comes to them. Their requests travel together. Of the
@@ -48,4 +53,31 @@ func (c *cursor) readAhead(next []found, prefix string, width int) {
 			c.readAhead(r.found, "", max(width/4, 1))
 		})
 	}
+}
+
+// leaseAhead leases the next subtrees of a directory that fit into a page, with a query for each shard and level.
+func (c *cursor) leaseAhead(d *openDir, f *found, prefix string) {
+	t, ok := c.tree.(interface {
+		leaseTrees(context.Context, []eggs.InodeID, int)
+	})
+	if !ok || d.after <= d.leased {
+		return
+	}
+	var dirs []eggs.InodeID
+	remaining := int64(c.page)
+	for _, f := range slices.Concat([]found{*f}, d.read) {
+		if f.attr != nil {
+			remaining -= max(f.attr.Usage.Files, 1)
+		}
+		if remaining < 0 || !strings.HasPrefix(f.name, prefix) {
+			break
+		}
+		dirs, d.leased = append(dirs, f.dirs...), f.name
+	}
+	const namesPerKey = 4 // a key, and some directories of its own
+	t.leaseTrees(c.ctx, dirs, namesPerKey*c.page)
+}
+
+func (n now) leaseTrees(ctx context.Context, dirs []eggs.InodeID, names int) {
+	private.Of(n.c).LeaseTrees(ctx, dirs, names)
 }

@@ -46,6 +46,8 @@ type openDir struct {
 	read  []found // what follows
 	end   bool    // and nothing after that
 	first *reading
+
+	leased string // the name up to which leaseAhead has come
 }
 
 // now is the current tree.
@@ -209,7 +211,9 @@ func (c *cursor) walk(q query, show func(key string, group bool, f *found) (more
 		}
 		if len(f.dirs) > 0 {
 			d := &c.open[len(c.open)-1]
-			c.readAhead(d.read, q.prefix[min(len(d.path), len(q.prefix)):], readsAhead)
+			prefix := q.prefix[min(len(d.path), len(q.prefix)):]
+			c.leaseAhead(d, f, prefix)
+			c.readAhead(d.read, prefix, readsAhead)
 			c.enter(key, f.dirs, f.below)
 		}
 	}

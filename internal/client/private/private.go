@@ -40,6 +40,8 @@ type Methods interface {
 	// OthersMayWrite reports whether other clients may be creating files in a directory in which this one has just
 	// looked a name up. It sends no request.
 	OthersMayWrite(dir eggs.InodeID) bool
+	// LeaseTrees caches small directories and those below them, up to about so many names. It may leave out any.
+	LeaseTrees(ctx context.Context, dirs []eggs.InodeID, names int)
 	// OnLoss sets the function that is told of each change that write-behind loses, before a Sync reports that. It
 	// must not block.
 	OnLoss(tell func(backlog.Loss))

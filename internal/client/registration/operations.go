@@ -81,6 +81,7 @@ func (t *Table) Transact(ctx context.Context, r *wire.CdcRequest, send func(*wir
 		}()
 		op = &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{
 			Dir: v.Dir, Name: v.Name, Mode: v.Mode, Uid: v.Uid, Gid: v.Gid, Xattrs: v.Xattrs, NewVolume: v.NewVolume,
+			Near: v.Near, Spread: v.Spread,
 			Delegate: &wire.Delegate{Number: number, Process: t.cfg.Process, Postpones: postpones},
 		}}
 	}

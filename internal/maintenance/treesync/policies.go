@@ -40,6 +40,7 @@ func policyChanges(have, want *wire.Policies, onlyAdd bool) (common, reserved *p
 	if have.GetQuota() != nil && want.GetQuota() == nil && !onlyAdd {
 		reserved.set.Quota = &wire.QuotaPolicy{} // it has no bit
 	}
+	reserved.set.Shards = changedTag(reserved, 0, have.GetShards(), want.GetShards(), true)
 	return common, reserved
 }
 

@@ -61,10 +61,11 @@ func (a *applier) restoreTags(ctx context.Context, path string, have *client.Att
 	result := &wire.Policies{
 		Snapshot: want.GetSnapshot(), Span: want.GetSpan(), Stripe: want.GetStripe(), Inline: want.GetInline(),
 		Files: want.GetFiles(), Versions: own.GetVersions(), Quota: own.GetQuota(), Stored: own.GetStored(),
-		History: own.GetHistory(),
+		History: own.GetHistory(), Shards: own.GetShards(),
 	}
 	if withLimits {
 		result.Versions, result.Quota = want.GetVersions(), want.GetQuota()
+		result.Shards = cmp.Or(own.GetShards(), want.GetShards())
 	}
 	is := retention.PolicyOf(cmp.Or(own.GetSnapshot(), inherited.Snapshot))
 	was := retention.PolicyOf(cmp.Or(want.GetSnapshot(), inherited.Snapshot))

@@ -21,6 +21,7 @@
 //     an acknowledgement until Lapse after it received that request. Then the change proceeds, and the holder's leases
 //     are invalid until it has acknowledged the recall.
 //   - So an idle client sends no renewals, and a client that died while idle delays nobody.
+//   - The tables of a node share one Budget. Above it, random leases are recalled.
 //   - Beyond a round trip of Trust a lease expires before it arrives. The client then reads without leases.
 //   - The leader confirms its term with a majority between receiving a request and replying. A new leader knows no
 //     holders. If leases were ever granted in its group, it delays changes and reads for Lapse after its election.

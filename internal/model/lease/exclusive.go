@@ -101,7 +101,7 @@ func (t *Table) Exclusively(id, dir uint64) bool {
 	if slices.ContainsFunc(x.holders, func(o *holder) bool { return o != h && !o.gone }) {
 		return false
 	}
-	x.exclusive, h.exclusive = h, true
+	x.exclusive, h.exclusive, t.exclusives[dir] = h, true, struct{}{}
 	return true
 }
 
@@ -109,7 +109,11 @@ func (t *Table) Exclusively(id, dir uint64) bool {
 func (t *Table) Exclusives(except uint64) (dirs []uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for id, x := range t.inodes {
+	for id := range t.exclusives {
+		x := t.inodes[id]
+		if x.exclusive == nil && !slices.ContainsFunc(x.recalls, func(r *recall) bool { return r.exclusive }) {
+			delete(t.exclusives, id)
+		}
 		held := x.exclusive != nil && x.exclusive.id != except && !x.exclusive.gone
 		if held || slices.ContainsFunc(x.recalls, func(r *recall) bool {
 			return r.exclusive && r.holder.id != except && !r.over(time.Now())

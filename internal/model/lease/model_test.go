@@ -103,6 +103,9 @@ func (m *model) elect() {
 			}
 		}()
 	})
+	if term%4 == 0 {
+		NewBudget(bytesOf(modelClients)).Add(0, m.table) // for one directory
+	}
 }
 
 func (m *model) leader() (*Table, uint64) {

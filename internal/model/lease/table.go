@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
@@ -12,12 +13,6 @@ import (
 
 // Limits of a table.
 const (
-	// A table has one lease per directory and holder. It may have leasesPerHolder for each holder that it knows, but
-	// at least minLeases and at most MaxLeases. Beyond that, other leases are recalled. A lease takes up to 150 bytes,
-	// so a table needs at most 2.4 MB with 512 holders, and 24 MB with 5,000.
-	leasesPerHolder = 32
-	minLeases       = 1 << 14
-	MaxLeases       = 1 << 18
 	// maxPending is how many recalls a holder may leave unacknowledged. One with more gets a new generation.
 	maxPending = 256
 	// maxPendingReads replaces maxPending at a recall for access times, which takes up to 8 KiB.
@@ -45,8 +40,11 @@ type Table struct {
 	files   map[uint64]int // the files among inodes that are being changed, and by how many changes
 	events  fileChanges
 	reading map[reader]int // the number of reads in progress
-	leases  int
-	changed []changed // recently changed inodes that still have a record, in order
+	changed []changed      // recently changed inodes that still have a record, in order
+
+	budget     *Budget             // nil: no limit
+	bytes      atomic.Int64        // that count against it
+	exclusives map[uint64]struct{} // has each inode with an exclusive lease or recall, and some others
 
 	forgotten map[uint64]uint64 // the generations of forgotten holders that may have pending changes
 }
@@ -112,7 +110,7 @@ func NewTable(ready time.Time, writers []uint64, send func(holder uint64, r Reca
 	t := &Table{
 		send: send, ready: ready,
 		holders: map[uint64]*holder{}, inodes: map[uint64]*inode{}, files: map[uint64]int{},
-		reading: map[reader]int{}, forgotten: map[uint64]uint64{},
+		reading: map[reader]int{}, forgotten: map[uint64]uint64{}, exclusives: map[uint64]struct{}{},
 	}
 	now := time.Now()
 	for _, id := range writers {
@@ -158,9 +156,12 @@ func (t *Table) NoteCreated(id, file uint64) {
 // Grant leases a directory or a moved file to a holder. The state for the reply must be read afterwards. It returns
 // false if the inode cannot be leased now.
 func (t *Table) Grant(id, dir uint64) (Grant, bool) {
+	var budget *Budget
+	defer func() { budget.shrink(dir) }() // without mu
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	budget = t.budget
 	h, x := t.holder(id, now), t.inodes[dir]
 	if len(h.pending) > 0 && h.silent(now) { // an acknowledgement was lost: start a new generation
 		t.forget(h)
@@ -181,16 +182,12 @@ func (t *Table) Grant(id, dir uint64) (Grant, bool) {
 		x = &inode{}
 		t.inodes[dir] = x
 	}
-	had := len(x.holders)
-	x.holders = slices.DeleteFunc(x.holders, func(h *holder) bool { return h.gone })
-	t.leases -= had - len(x.holders)
-	if !slices.Contains(x.holders, h) {
-		x.holders = append(x.holders, h)
+	holders := slices.DeleteFunc(x.holders, func(h *holder) bool { return h.gone })
+	if !slices.Contains(holders, h) {
+		holders = append(holders, h)
 		h.leases++
-		if t.leases++; t.leases > min(max(leasesPerHolder*len(t.holders), minLeases), MaxLeases) {
-			t.evict(dir, now)
-		}
 	}
+	t.setHolders(x, holders)
 	return t.newGrant(h), true
 }
 
@@ -246,17 +243,25 @@ func (t *Table) forget(h *holder) {
 	t.noteForgotten(h)
 }
 
-// evict recalls the leases on some random directories other than keep. mu is held.
-func (t *Table) evict(keep uint64, now time.Time) {
-	n := 0
+// evict recalls so many bytes of leases, on random directories other than keep.
+func (t *Table) evict(keep uint64, bytes int64) {
+	now := time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var ids []uint64
 	for id, x := range t.inodes {
-		if id == keep || x.changing > 0 {
+		if id == keep || x.changing > 0 || len(x.holders) == 0 {
 			continue
 		}
-		t.recall(0, []uint64{id}, 0, now)
-		t.drop(id, now)
-		if n++; n >= minLeases/64 {
-			return
+		ids = append(ids, id)
+		if bytes -= bytesOf(len(x.holders)); bytes <= 0 {
+			break
+		}
+	}
+	t.recall(0, ids, 0, now)
+	for _, id := range ids {
+		if t.inodes[id] != nil {
+			t.dropLater(id, now)
 		}
 	}
 }
@@ -268,6 +273,7 @@ func (t *Table) drop(id uint64, now time.Time) {
 	if x.changing == 0 && len(x.holders) == 0 && len(x.recalls) == 0 && !now.Before(x.hotUntil) &&
 		!now.Before(x.sharedUntil) && now.Sub(x.window) > hotWindow {
 		delete(t.inodes, id)
+		delete(t.exclusives, id)
 	}
 }
 
@@ -319,16 +325,14 @@ func (t *Table) recall(except uint64, ids []uint64, read int64, now time.Time) (
 		for _, h := range x.holders {
 			switch {
 			case h.gone:
-				t.leases--
 			case h.id == except:
 				left = append(left, h)
 			default:
 				from[h] = append(from[h], id)
 				h.leases--
-				t.leases--
 			}
 		}
-		x.holders = left
+		t.setHolders(x, left)
 	}
 	limit := maxPending
 	if read != 0 {
@@ -350,7 +354,9 @@ func (t *Table) recall(except uint64, ids []uint64, read int64, now time.Time) (
 		h.pending[r.Number] = r
 		for _, id := range ids {
 			x := t.inodes[id]
-			x.recalls = append(x.recalls, r)
+			if x.recalls = append(x.recalls, r); r.exclusive {
+				t.exclusives[id] = struct{}{}
+			}
 		}
 		if !r.over(now) {
 			waits = append(waits, r)
@@ -377,6 +383,17 @@ func (t *Table) Answered(id uint64, numbers []uint64) {
 		if r := h.pending[n]; r != nil {
 			delete(h.pending, n)
 			close(r.done)
+			t.dropRecalled(r)
+		}
+	}
+}
+
+// dropRecalled drops the directories that were kept only for a recall. The budget does not count those. mu is held.
+func (t *Table) dropRecalled(r *recall) {
+	now := time.Now()
+	for _, id := range r.Inodes {
+		if t.inodes[id] != nil && eggs.InodeID(id).IsDir() {
+			t.drop(id, now)
 		}
 	}
 }

@@ -18,6 +18,8 @@ func FormatChange(p *wire.Policies, clear uint32) string {
 			changed = p.GetStored() != nil
 		case t.Name == "history":
 			changed = p.GetHistory() != nil
+		case t.Name == "shards":
+			changed = p.GetShards() != nil
 		case t.Value == "none":
 			changed = p.GetQuota() != nil
 		}

@@ -36,6 +36,10 @@ func Format(p *wire.Policies) []Tag {
 	if p.GetVersions().GetDeletable() {
 		versions = "deletable"
 	}
+	shards := "none"
+	if p.GetShards().GetPerSubdirectory() {
+		shards = PerSubdirectory
+	}
 	quota, stored, history := p.GetQuota(), p.GetStored(), p.GetHistory()
 	return []Tag{
 		tag("snapshot", p.GetSnapshot() != nil, formatRetention(p.GetSnapshot())),
@@ -48,6 +52,7 @@ func Format(p *wire.Policies) []Tag {
 		limit("files", quota.GetMaxFiles(), fmt.Sprint(quota.GetMaxFiles())),
 		limit("stored", stored.GetMaxBytes(), formatSize(stored.GetMaxBytes())),
 		limit("history", history.GetMaxBytes(), formatSize(history.GetMaxBytes())),
+		{"shards", shards},
 	}
 }
 

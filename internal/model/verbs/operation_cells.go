@@ -13,7 +13,8 @@ func mkdirFields(r request) protocols {
 	m := r.GetMkdir()
 	return needs(wire.RegistrationVersion, m.GetDelegate() != nil) |
 		needs(wire.VolumesVersion, m.GetNewVolume() != nil || len(m.GetXattrs()) > 0) |
-		needs(wire.BudgetVersion, m.GetNewVolume().GetHistory() != nil)
+		needs(wire.BudgetVersion, m.GetNewVolume().GetHistory() != nil) |
+		needs(wire.HomesVersion, m.GetNewVolume().GetShards() != nil || m.GetNear() != 0 || m.GetSpread())
 }
 
 func rmdirFields(r request) protocols { return needs(wire.VolumesVersion, r.GetRmdir().GetVolume()) }

@@ -50,7 +50,8 @@ func policyFields(v verb) protocols {
 	return needs(wire.ChangeableVersion, set.GetFiles() != nil) |
 		needs(wire.ObjectLockVersion, set.GetVersions() != nil || cleared&TagVersions != 0) |
 		needs(wire.VolumesVersion, set.GetStored() != nil) |
-		needs(wire.BudgetVersion, set.GetHistory() != nil)
+		needs(wire.BudgetVersion, set.GetHistory() != nil) |
+		needs(wire.HomesVersion, set.GetShards() != nil)
 }
 
 func xattrFields(v verb) protocols {
@@ -60,7 +61,8 @@ func xattrFields(v verb) protocols {
 func directoryFields(v verb) protocols {
 	m := v.GetCreateDirectory()
 	return needs(wire.VolumesVersion, m.GetVolume() != 0 || len(m.GetXattrs()) > 0) |
-		needs(wire.BudgetVersion, m.GetPolicies().GetHistory() != nil)
+		needs(wire.BudgetVersion, m.GetPolicies().GetHistory() != nil) |
+		needs(wire.HomesVersion, m.GetPolicies().GetShards() != nil)
 }
 
 // edgeFields has the anchor because a rename can bring a hard link to a shard whose leader has not learned of the

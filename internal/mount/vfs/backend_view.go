@@ -113,6 +113,8 @@ func (noTransfers) OnLoss(func(backlog.Loss)) {}
 
 func (noTransfers) OthersMayWrite(eggs.InodeID) bool { return false }
 
+func (noTransfers) LeaseTrees(context.Context, []eggs.InodeID, int) {}
+
 func (noTransfers) ReadQueue() *readqueue.Queue { return nil }
 
 // Successor finds none: nothing replaces the files of a read-only view.

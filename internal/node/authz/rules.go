@@ -34,7 +34,7 @@ var permissions = map[wire.Method]*rule{
 		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key confinement " +
 			"schedule_snapshots key put_mirror mirror_token put_backup",
 	}, nested{field: "mkdir", fields: fields(&wire.Mkdir{}, map[auth.Role]string{
-		auth.Client:   "dir name mode uid gid delegate xattrs",
+		auth.Client:   "dir name mode uid gid delegate xattrs near spread",
 		auth.Operator: "volume new_volume",
 	})}, nested{field: "rmdir", fields: fields(&wire.Rmdir{}, map[auth.Role]string{
 		auth.Client:   "dir name target plain",
@@ -110,7 +110,7 @@ var policyRules = fields(&wire.SetPolicy{}, map[auth.Role]string{
 	return ""
 }}, nested{field: "policies", fields: fields(&wire.Policies{}, map[auth.Role]string{
 	auth.Client:   "snapshot span stripe inline files",
-	auth.Operator: "quota versions stored history",
+	auth.Operator: "quota versions stored history shards",
 })})
 
 // blockRules apply to block connections that use TLS. Blocks are also protected by the certificates that a shard issues

@@ -220,6 +220,7 @@ func (w *World) Shard(id eggs.ShardID) *raftshard.Shard {
 		Shard: id, Group: g, Machine: m,
 		Key: w.Key, Blocks: w, Clock: w.clock, Version: func() uint32 { return w.Protocol },
 		Holders: holders{w, id.Group()}, Topology: w.Topology, Writable: w.writable,
+		Budget: lease.NewBudget(64 << 20), // as with a --memory-target of 4 GiB
 		Peers: func(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
 			return w.Shard(eggs.ShardID(q.Shard)).Query(ctx, q)
 		},

@@ -22,7 +22,7 @@ func homePolicies() *wire.Policies {
 }
 
 // useLimits puts all directories below the limits of a home, for two seeds of three. One of these has the limit
-// stored instead of a budget.
+// stored instead of a budget. With odd seeds, each top directory also keeps its tree in its shard.
 func useLimits(t *testing.T, c *client.Client, seed uint64, p protocol) {
 	if seed%3 == 0 {
 		return
@@ -34,6 +34,9 @@ func useLimits(t *testing.T, c *client.Client, seed uint64, p protocol) {
 		limits.History = nil
 	case seed%3 == 1:
 		limits.History, limits.Stored = nil, &wire.StoredPolicy{MaxBytes: 300 << 30}
+	}
+	if p == withLeases && seed%2 == 1 {
+		limits.Shards = &wire.ShardsPolicy{PerSubdirectory: true}
 	}
 	require.NoError(t, c.SetPolicy(t.Context(), eggs.Root, limits, 0))
 }

@@ -162,6 +162,9 @@ func (m *model) setUpTree() {
 		Versions: &wire.VersionsPolicy{Deletable: true},
 		Files:    &wire.FilesPolicy{Changeable: true},
 	}, 0))
+	if m.enables("homes") {
+		m.setHomes(true)
+	}
 	for _, dir := range modelDirs {
 		if dir == modelVolume && m.enables("tenant") {
 			m.dirs[dir] = m.makeVolume(path.Base(dir))
