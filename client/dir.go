@@ -179,9 +179,7 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 		return Attr{}, failIn("Mkdir", dir, name, err)
 	}
 	mkdir := &wire.Mkdir{Dir: uint64(dir), Name: name, Mode: p.Mode, Uid: o.UID, Gid: p.GID, Xattrs: p.namedValues()}
-	if err := c.chooseShard(ctx, mkdir); err != nil {
-		return Attr{}, failIn("Mkdir", dir, name, err)
-	}
+	c.chooseShard(ctx, mkdir)
 	if private.Options(&o).ChangeableFiles && c.registrations.TakesDelegations() {
 		mkdir.Delegate = &wire.Delegate{Postpones: true} // registration.Table.Transact completes it
 	}

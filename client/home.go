@@ -24,23 +24,36 @@ type homeSize struct {
 	until time.Time
 }
 
-// chooseShard tells the coordinator where a new directory should be, if a policy says that.
-func (c *Client) chooseShard(ctx context.Context, m *wire.Mkdir) error {
+// chooseShard tells the coordinator where a new directory should be, if a policy says that. That is only a hint, so no
+// mkdir fails for it.
+func (c *Client) chooseShard(ctx context.Context, m *wire.Mkdir) {
 	f, err := c.effective(ctx, eggs.InodeID(m.Dir))
 	if m.Spread = f.hasHomes; err != nil || f.home == 0 {
-		return err
+		return
 	}
 	size, ok := c.policy.homes.Get(f.home)
 	if now := time.Now(); !ok || !now.Before(size.until) {
-		a, err := c.direct.stat(ctx, f.home) // usage changes without a recall
-		if err != nil {
-			return err
+		ctx, cancel := context.WithTimeout(ctx, foreignAttrWait)
+		defer cancel()
+		if a, err := c.direct.stat(ctx, f.home); err == nil { // usage changes without a recall
+			size.full = a.Usage.Files+a.Usage.Directories >= maxHomeEntries
 		}
-		size = homeSize{a.Usage.Files+a.Usage.Directories >= maxHomeEntries, now.Add(PolicyKeep)}
+		size.until = now.Add(PolicyKeep)
 		c.policy.homes.Add(f.home, size)
 	}
 	if !size.full {
 		m.Near = uint64(f.home)
 	}
-	return nil
+}
+
+// checkShardsEnd refuses shards=none where it would have no effect, since the policy is of a directory further up.
+func (c *Client) checkShardsEnd(ctx context.Context, dir eggs.InodeID, p *wire.ShardsPolicy) error {
+	if p == nil || p.PerSubdirectory {
+		return nil
+	}
+	f, err := c.inherit(ctx, dir, c.fetchTags)
+	if err == nil && f.home != 0 {
+		err = eggs.E("", eggs.Invalid, "it is in a home: shards=none removes the policy only where that is set")
+	}
+	return err
 }

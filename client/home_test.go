@@ -66,6 +66,7 @@ func TestHomeKeepsItsShard(t *testing.T) {
 		check("before the policy", old, false)
 		memcluster.Empty(t, c, old)
 		setShards(t, admin, homes, true)
+		wantKind(t, admin.SetPolicy(bg, old, &wire.Policies{Shards: &wire.ShardsPolicy{}}, 0), eggs.Invalid)
 		check("in the home", home, true)
 		count()
 		check("below a directory of another shard", old, true)

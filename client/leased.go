@@ -177,7 +177,9 @@ func (l *leased) statMany(ctx context.Context, ids []eggs.InodeID) ([]Attr, erro
 		for _, i := range dirs {
 			missing = append(missing, ids[i])
 		}
-		h.leaseDirs(ctx, h.uncached(slices.DeleteFunc(missing, eggs.InodeID.IsAnchor), 0))
+		brief, cancel := context.WithTimeout(ctx, foreignAttrWait) // each is asked for again below
+		h.leaseDirs(brief, h.uncached(slices.DeleteFunc(missing, eggs.InodeID.IsAnchor), 0))
+		cancel()
 	}
 	g, groupCtx := errgroup.WithContext(ctx)
 	for _, i := range dirs {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
@@ -46,7 +47,7 @@ const maxSortedNames = 128
 
 // cachedByName lists the rest of a small directory whose names are all leased.
 func (c *Client) cachedByName(ctx context.Context, dir eggs.InodeID, from string) (all []Entry, ok bool) {
-	if c.leased == nil {
+	if c.leased == nil || !private.HasLeasedUsage(ctx) {
 		return nil, false
 	}
 	var list []lease.Entry[Attr]

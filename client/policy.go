@@ -258,6 +258,9 @@ func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Polici
 	if err := c.checkNewerTags(ctx, p); err != nil {
 		return fail("SetPolicy", dir, "", err)
 	}
+	if err := c.checkShardsEnd(ctx, dir, p.GetShards()); err != nil {
+		return fail("SetPolicy", dir, "", err)
+	}
 	_, err := c.Shard(ctx, dir.Shard(), &wire.Verb{Verb: &wire.Verb_SetPolicy{
 		SetPolicy: &wire.SetPolicy{Dir: uint64(dir), Policies: p, Clear: clear},
 	}})

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"fmt"
 	"testing"
 
 	"eggsfs/internal/model/policytags"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
 
@@ -19,6 +21,24 @@ func TestFragilePolicy(t *testing.T) {
 		p, _, _, err := policytags.Parse([]string{text})
 		if got := lossWarning(p.Span, disks); err != nil || (got != "") != warns {
 			t.Errorf("%s: %q, %v", text, got, err)
+		}
+	}
+}
+
+// TestRestoreKeepsHomesTogether: the policy was restored after the directories, which never change their shards.
+func TestRestoreKeepsHomesTogether(t *testing.T) {
+	s := newCommandScript(t)
+	s.run(exitOK, "mkdir -p /site/home/anna")
+	s.run(exitOK, "policy set /site/home shards=per-subdirectory")
+	for i := range 70 {
+		memcluster.Mkdir(t, s.c, s.attr("/site/home/anna").ID, fmt.Sprint(i))
+	}
+	s.run(exitOK, "snapshot make /site s")
+	s.run(exitOK, "snapshot restore --to /new /site s")
+	s.run(exitOK, "policy get /new/home", "shards per-subdirectory")
+	for i := range 70 {
+		if s.attr(fmt.Sprint("/new/home/anna/", i)).ID.Shard() != s.attr("/new/home/anna").ID.Shard() {
+			t.Fatalf("directory %d is not in its home's shard", i)
 		}
 	}
 }

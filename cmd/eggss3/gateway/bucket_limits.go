@@ -26,7 +26,7 @@ func (g *Gateway) refuseFixed(ctx context.Context, action string) error {
 // hasLimits reports whether a directory has a limit of its own, which only an operator can set.
 func hasLimits(dir *client.Attr) bool {
 	p := dir.Policies
-	return p.GetQuota().SizeVT()+p.GetStored().SizeVT()+p.GetHistory().SizeVT() > 0
+	return p.GetQuota().SizeVT()+p.GetStored().SizeVT()+p.GetHistory().SizeVT()+p.GetShards().SizeVT() > 0
 }
 
 // reviveBucket creates a bucket by restoring the removed directory of that name, if that has limits. The gateway's key

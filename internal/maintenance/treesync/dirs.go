@@ -96,6 +96,9 @@ func mkdir(
 		common, _ := policyChanges(nil, p, true)
 		err = common.send(ctx, c, made.ID)
 	}
+	if shards := p.GetShards(); err == nil && shards != nil { // it must precede the subdirectories
+		_ = c.SetPolicy(ctx, made.ID, &wire.Policies{Shards: shards}, 0) // tried again with the reserved tags
+	}
 	return made, err
 }
 
