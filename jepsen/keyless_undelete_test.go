@@ -24,7 +24,7 @@ func relativePathsWithKey(l login) {
 	cluster := "eggs --cluster " + l.c.Node(0).Addr
 	l.ok(owner, "rm d/f; "+cluster+" undelete d/f; rm d/f; "+cluster+" undelete "+l.path+"/d/f; cat d/f", "\n2\n$")
 	l.refused(owner, cluster+" undelete "+l.dir+"/d/f", "not a path in the cluster")
-	l.refused(owner, cluster+" policy set d snapshot=1h", "it is "+l.path+"/d")
+	l.ok(owner, cluster+" policy set d snapshot=900h; eggs policy get d", "900h")
 	l.refused(owner, "eggs undelete .snapshot/1s/d/f", "not in the present tree")
 }
 

@@ -1,7 +1,7 @@
 # Settings of eggsnode. Remove the "#" before a setting to change it; a restart applies it.
 #
-# Every node of a cluster needs data, listen, join and key-file. The node that is first in join creates the cluster and
-# its key at its first start, which must be without key-file. A node without join creates a cluster of its own.
+# Every node of a cluster needs data, listen, join and key-file. For a new cluster, make the key with "eggs key new",
+# and set create-cluster. A node without join creates a cluster of its own.
 #
 #     eggsnode --config /etc/eggsfs/eggsnode.yaml --check
 #

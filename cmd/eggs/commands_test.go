@@ -34,7 +34,7 @@ func TestFileCommands(t *testing.T) {
 		{"mkdir /d", "eggs: /d: exists already\n", exitFailure},
 		{"mkdir /no/e", "eggs: /no: does not exist\n", exitNotFound},
 		{"mkdir /", "eggs: /: this command needs a name below the root\nTry 'eggs help mkdir'.\n", exitUsage},
-		{"mkdir d", "eggs: d: paths are absolute in the file system, as /data/x\nTry 'eggs help mkdir'.\n", exitUsage},
+		{"mkdir d", "eggs: d: paths are absolute in the file system, as /data/x, or relative on a mount\nTry 'eggs help mkdir'.\n", exitUsage},
 		{"put LOCAL /d", "", exitOK},
 		{"put LOCAL /no/x", "eggs: /no: does not exist\n", exitNotFound},
 		{"put LOCAL /new/", "eggs: /new/: not a directory\n", exitFailure},

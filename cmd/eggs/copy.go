@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"github.com/spf13/pflag"
 
@@ -24,17 +25,25 @@ content or, with --preserve, in attributes. It warns of names that only the dest
 
 --delete removes those names before the copy. It needs -r and one source directory, and refuses
 an empty one. It removes nothing below a source directory that it cannot read, and no volume or
-mount point. With --dry-run it lists the names, and neither removes nor copies anything.`
+mount point. With --dry-run it lists the names, and neither removes nor copies anything.
+
+--exclude leaves out the names that match a pattern with *, ? and [], as in rsync(1). A pattern
+matches at any depth, unless it begins with /, which stands for the destination argument. One
+that ends with / matches only directories. --delete and --verify ignore these names on both sides.`
 
 // copyFlags are the flags that put, get and cp have in common.
-type copyFlags struct{ recursive, preserve, verify, delete, dryRun bool }
+type copyFlags struct {
+	recursive, preserve, verify, delete, dryRun bool
+	exclude                                     transfer.Excludes
+}
 
 func (f *copyFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVarP(&f.recursive, "recursive", "r", false, "copy directories recursively")
 	flags.BoolVar(&f.preserve, "preserve", false, "keep owners, all attributes, hard links, holes and special files")
 	flags.BoolVar(&f.verify, "verify", false, "compare the copy with its source afterwards")
 	flags.BoolVar(&f.delete, "delete", false, "remove the names that only the destination has")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "list what --delete would remove, and change nothing")
+	flags.Func("exclude", "leave out the names that match `PATTERN`; may be repeated", f.exclude.Add)
+	addDryRunFlag(flags, &f.dryRun, "list what --delete would remove, and change nothing")
 }
 
 // check refuses flags that don't fit each other or the arguments. keeps: a flag forbids replacing files.
@@ -42,6 +51,8 @@ func (f copyFlags) check(command string, arguments []string, keeps bool) error {
 	switch {
 	case f.dryRun && !f.delete:
 		return usageError{fmt.Errorf("%s: --dry-run needs --delete", command)}
+	case len(f.exclude) > 0 && !f.recursive:
+		return usageError{fmt.Errorf("%s: --exclude needs -r", command)}
 	case f.delete && (!f.recursive || len(arguments) != 2):
 		return usageError{fmt.Errorf("%s: --delete needs -r and exactly one source directory", command)}
 	case f.delete && keeps:
@@ -50,7 +61,7 @@ func (f copyFlags) check(command string, arguments []string, keeps bool) error {
 	return nil
 }
 
-// words returns --preserve, --verify and --delete, as far as they are set.
+// words returns --preserve, --verify, --delete and --exclude, as far as they are set.
 func (f copyFlags) words() (words []string) {
 	if f.preserve {
 		words = append(words, "--preserve")
@@ -61,11 +72,16 @@ func (f copyFlags) words() (words []string) {
 	if f.delete {
 		words = append(words, "--delete")
 	}
+	for _, pattern := range f.exclude {
+		words = append(words, "--exclude", display.ShellWord(pattern))
+	}
 	return words
 }
 
 // isStream reports whether a copy of so many sources only transfers one file's content, so that pipes can take part.
-func (f copyFlags) isStream(sources int) bool { return sources == 1 && f == copyFlags{} }
+func (f copyFlags) isStream(sources int) bool {
+	return sources == 1 && !f.recursive && f.words() == nil
+}
 
 // copyOptions returns the options of a copy. For --verify it opens a second client, which done closes, and in which it
 // reads the sources as of at.
@@ -74,6 +90,7 @@ func (o *options) copyOptions(ctx context.Context, f copyFlags, sources []string
 ) {
 	opts = transfer.Options{
 		Preserve: f.preserve, Overwrite: len(sources) == 1 && !f.recursive, Delete: f.delete, DryRun: f.dryRun,
+		Exclude: f.exclude,
 	}
 	if !f.verify {
 		return opts, func() {}, nil
@@ -161,8 +178,14 @@ func (o *options) runCopy(
 			failed.print(quoted(p) + ": left out, since it is a socket, pipe or device")
 		}
 	}
-	missing := run(ctx, transfer.Reporter{Failures: failed, Progress: shown, Surplus: surplus.add, LeftOut: leftOut})
+	var excluded atomic.Int64
+	missing := run(ctx, transfer.Reporter{
+		Failures: failed, Progress: shown, Surplus: surplus.add, LeftOut: leftOut, Excluded: func() { excluded.Add(1) },
+	})
 	shown.stop()
+	if len(f.exclude) > 0 {
+		o.say("--exclude has left out %s", display.Count(excluded.Load(), "name"))
+	}
 	surplus.summarize(o)
 	early = failed.Ended(ctx) // before end, which cancels ctx
 	return early, failed.end(ctx, sources, missing)

@@ -47,8 +47,8 @@ contents of DIR, without DIR itself. Errors are reported, and the copy continues
 			return err
 		}),
 	}
+	cmd.Flags().BoolVarP(&noReplace, "no-replace", "n", false, "fail for a file that exists")
 	flags.add(cmd.Flags())
 	at.addFlag(cmd.Flags())
-	cmd.Flags().BoolVarP(&noReplace, "no-replace", "n", false, "fail for a file that exists")
 	return cmd
 }

@@ -67,7 +67,7 @@ its space among them. Read-only and retired disks have none.
 		}),
 	}
 	addHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
-	return o.withMounts(cmd, allPaths, o.onMounts(o.dfOnMount))
+	return o.throughMount(cmd, o.onMounts(o.dfOnMount))
 }
 
 func (o *options) printSpace(r dfReport) error {

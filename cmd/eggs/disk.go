@@ -91,7 +91,7 @@ func diskRowOf(ctx context.Context, m *membership.View, f *wire.DiskFact) diskRo
 func diskListCommand(o *options) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "list disks with their state, block count and drive",
+		Use: "list", Short: "list disks with their state, block count and drive",
 		Args: args(cobra.NoArgs),
 		Long: `list shows every disk: its node, its state (ok, no-write, corrupting, read-only, draining,
 drained, hung, not served) and the blocks on it. A "-" stands for what is unknown. --all includes

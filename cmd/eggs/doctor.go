@@ -23,7 +23,6 @@ var stepTimeout = 3 * time.Second
 var mountTable = "/proc/self/mountinfo"
 
 func doctorCommand(o *options) *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "diagnose network, configuration and host problems", Args: args(cobra.NoArgs),
 		Long: `doctor checks what 'eggs status' cannot: the key file; connectivity from this machine to each
@@ -37,12 +36,6 @@ Each line starts with ok, WARN or FAIL, and advice follows below it. -q omits th
 Exit codes: 0 no check failed, 1 a check failed, 2 usage.`,
 		Example: "  eggs doctor -q\n  eggs doctor -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if asJSON && !o.json() {
-				if err := refuseFlags(cmd, "with --json", "output"); err != nil {
-					return err
-				}
-				o.output = "json"
-			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), doctorTime)
 			defer cancel()
 			all := doctor.Examine(ctx, doctor.Config{
@@ -55,7 +48,6 @@ Exit codes: 0 no check failed, 1 a check failed, 2 usage.`,
 			return o.printFindings(all)
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")
 	return cmd
 }
 

@@ -89,7 +89,7 @@ per level, or up to five under continuous writes.
 	walk.addFlags(cmd.Flags())
 	addHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
 	onMount := func(ctx context.Context, paths []string) error { return o.duOnMount(ctx, paths, depth) }
-	return o.withMounts(cmd, allPaths, o.onMounts(onMount), "retained", "by", "unread")
+	return o.throughMount(cmd, o.onMounts(onMount), "retained", "by", "unread")
 }
 
 // printUsage prints the counters of directories.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/mountpath"
 )
 
 func findCommand(o *options) *cobra.Command {
@@ -64,13 +65,18 @@ With -o json each line except the first and last is one object of the array.
 			if err := o.applySettings(cmd.Flags().Changed); err != nil {
 				return err
 			}
-			return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+			if _, onMount := mountpath.Read(mountTable).Locate("."); onMount && cmd.Flags().NArg() == 0 {
+				o.warn("note: find searches / of the cluster; 'eggs find .' searches the working directory")
+			}
+			return o.runResolved(cmd, cmd.Flags().Args(), withClient(o, func(
+				ctx context.Context, c *client.Client, paths []string,
+			) error {
 				if err := tests.explainReadTimes(ctx, o, c); err != nil {
 					return err
 				}
 				f := &finder{c: c, at: at, tests: &tests, out: findOutput{json: o.json(), zero: print0}}
 				return f.find(ctx, orRoot(paths))
-			})(cmd, cmd.Flags().Args())
+			}))
 		},
 		ValidArgsFunction: completeOneDash,
 	}

@@ -65,9 +65,9 @@ func TestFind(t *testing.T) {
 		{"find /no", "eggs: /no: does not exist", exitNotFound},
 		{"find /d/none /no", "/d/none eggs: /no: does not exist", exitPartly},
 		{"find /d -newer /no", "eggs: /no: does not exist", exitNotFound},
-		{"find d", "Try 'eggs help find'. eggs: d: paths are absolute in the file system, as /data/x", exitUsage},
+		{"find d", "Try 'eggs help find'. eggs: d: paths are absolute in the file system, as /data/x, or relative on a mount", exitUsage},
 		{"find /d ! -name x", `Try 'eggs help find'. eggs: find: there is no "!" here: what is printed meets all conditions`, exitUsage},
-		{"find /d d -name x", "Try 'eggs help find'. eggs: d: paths are absolute in the file system, as /data/x", exitUsage},
+		{"find /d d -name x", "Try 'eggs help find'. eggs: d: paths are absolute in the file system, as /data/x, or relative on a mount", exitUsage},
 		{"find / -size 1X", `Try 'eggs help find'. eggs: find: invalid argument "1X" for "--size" flag: must be a whole number, ` +
 			"with or without one of the units c, k, M, G and T, such as +100M", exitUsage},
 		{"find / -prune", "Try 'eggs help find'. eggs: find: unknown flag: --prune", exitUsage},

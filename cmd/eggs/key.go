@@ -46,6 +46,9 @@ With --volume the key reaches only that volume, and sees it as /.
 			if role != "client" && role != "reader" {
 				return usageError{fmt.Errorf("--role %s: must be client or reader", role)}
 			}
+			if err := refuseFlags(cmd, "here: it writes a key file", "json"); err != nil {
+				return err
+			}
 			if file == "json" || file == "table" || file == "-" {
 				return usageError{fmt.Errorf("-o %s: this command takes the path of the new key file, as ./%[1]s",
 					file)}
@@ -64,7 +67,7 @@ With --volume the key reaches only that volume, and sees it as /.
 		},
 	}
 	cmd.Flags().StringVar(&role, "role", "", "client or reader")
-	cmd.Flags().StringVar(&volume, "volume", "", "path of the volume to confine the key to")
+	cmd.Flags().Var((*targetFlag)(&volume), "volume", "path of the volume to confine the key to")
 	cmd.Flags().StringVarP(&file, "output", "o", "", "output file (default NAME.key)")
 	return cmd
 }

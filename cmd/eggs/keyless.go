@@ -21,8 +21,7 @@ import (
 )
 
 const keylessHelp = `Without a key, these commands take paths on a mount, also relative ones: du, df, policy get,
-policy set DIR files=…, snapshots and undelete. status, sync and warm need no key either.
-With a key, those commands take relative paths on a mount too.`
+policy set DIR files=…, snapshots and undelete. status, sync and warm need no key either.`
 
 // missingKey returns why the user has no key, or nil if there is a key file to try.
 func (o *options) missingKey() error {
@@ -62,21 +61,31 @@ func hasKeyFlag(cmd *cobra.Command) (has bool) {
 // runFunc is the RunE of a command.
 type runFunc = func(*cobra.Command, []string) error
 
-// withoutKey makes a command call run if the user has no key and has named none. keyFlags need a key.
-func (o *options) withoutKey(cmd *cobra.Command, run runFunc, keyFlags ...string) *cobra.Command {
+// errNotThroughMount is returned by a function of throughMount that leaves a command line to the cluster.
+var errNotThroughMount = errors.New("the mount can't answer this")
+
+// throughMount says how a mount answers a command. keyFlags rule that out.
+func (o *options) throughMount(cmd *cobra.Command, run runFunc, keyFlags ...string) *cobra.Command {
 	for _, name := range keyFlags {
 		_ = cmd.Flags().SetAnnotation(name, needsKeyMark, []string{}) // the flag exists
 	}
-	withKey := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, a []string) error {
-		missing := o.missingKey()
-		mistyped := errors.Is(missing, eggs.NotExist) && variable("EGGS_KEY_FILE") != ""
-		if missing == nil || mistyped || asksForKey(cmd) {
-			return withKey(cmd, a)
-		}
-		return run(cmd, a)
+	if o.throughMounts == nil {
+		o.throughMounts = map[*cobra.Command]runFunc{}
 	}
+	o.throughMounts[cmd] = run
 	return cmd
+}
+
+// asksMount reports whether such a command is left to the mount: the user has no key and has named none, or has a key
+// and only relative paths on mounts.
+func (o *options) asksMount(cmd *cobra.Command, paths []*string) bool {
+	if missing := o.missingKey(); missing != nil {
+		mistyped := errors.Is(missing, eggs.NotExist) && variable("EGGS_KEY_FILE") != ""
+		return !mistyped && !asksForKey(cmd)
+	}
+	table := mountpath.Read(mountTable)
+	isOther := func(p *string) bool { return *p == "" || path.IsAbs(*p) || !keyless.OnMount(table, *p) }
+	return len(paths) > 0 && !hasKeyFlag(cmd) && !slices.ContainsFunc(paths, isOther)
 }
 
 // onMounts returns a command whose arguments are paths on mounts, by default the working directory.
@@ -97,33 +106,3 @@ func (o *options) onMounts(run func(ctx context.Context, paths []string) error) 
 		return run(cmd.Context(), paths)
 	}
 }
-
-// withMounts completes a command that a mount can answer as well as the cluster. It calls run without a key, and for
-// relative paths. pathsOf is as for withRelativePaths.
-func (o *options) withMounts(
-	cmd *cobra.Command, pathsOf func([]string) []string, run runFunc, keyFlags ...string,
-) *cobra.Command {
-	return o.withRelativePaths(o.withoutKey(cmd, run, keyFlags...), pathsOf, run)
-}
-
-// withRelativePaths makes a command call run if the user has a key, and its paths are relative ones on mounts. pathsOf
-// returns the paths among the arguments, or none if a mount cannot serve those.
-func (o *options) withRelativePaths(cmd *cobra.Command, pathsOf func([]string) []string, run runFunc) *cobra.Command {
-	otherwise := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, a []string) error {
-		paths := pathsOf(a)
-		isRelative := len(paths) > 0 && !slices.Contains(paths, "") && !slices.ContainsFunc(paths, path.IsAbs)
-		if !isRelative || hasKeyFlag(cmd) || o.missingKey() != nil {
-			return otherwise(cmd, a)
-		}
-		table := mountpath.Read(mountTable)
-		if slices.ContainsFunc(paths, func(p string) bool { return !keyless.OnMount(table, p) }) {
-			return otherwise(cmd, a)
-		}
-		return run(cmd, a)
-	}
-	return cmd
-}
-
-// allPaths is the pathsOf of a command that has no other arguments.
-func allPaths(a []string) []string { return a }

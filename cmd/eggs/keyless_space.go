@@ -109,22 +109,16 @@ func (o *options) policyOnMount(_ context.Context, a []string) error {
 	return o.showPolicies(p.Tags, nil, quotasOnMount(a[0], p.Quotas), budgets)
 }
 
-// dirOfUserPolicy returns the directory among the arguments of policy set, if users may set its tags.
-func dirOfUserPolicy(a []string) []string {
-	value, isFiles := strings.CutPrefix(a[1], "files=")
-	if len(a) > 2 || !isFiles || !slices.Contains(mountctl.FilesValues, value) {
-		return nil
-	}
-	return a[:1]
-}
-
 func (o *options) setPolicyOnMount(cmd *cobra.Command, a []string) error {
 	if _, _, _, err := policytags.Parse(a[1:]); err != nil {
 		return usageError{err}
 	}
-	value := strings.TrimPrefix(a[1], "files=")
-	if dirOfUserPolicy(a) == nil {
-		return needsKey("all tags but files=changeable, write-once and inherit are for administrators", o.missingKey())
+	value, isFiles := strings.CutPrefix(a[1], "files=")
+	if len(a) == 2 && isFiles && slices.Contains(mountctl.FilesValues, value) {
+		return o.onMounts(func(context.Context, []string) error { return keyless.SetFiles(a[0], value) })(cmd, a[:1])
 	}
-	return o.onMounts(func(context.Context, []string) error { return keyless.SetFiles(a[0], value) })(cmd, a[:1])
+	if missing := o.missingKey(); missing != nil {
+		return needsKey("all tags but files=changeable, write-once and inherit are for administrators", missing)
+	}
+	return errNotThroughMount
 }

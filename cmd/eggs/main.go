@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/settings/aliases"
 )
 
 // Exit codes, as in the help.
@@ -107,7 +108,8 @@ func newRoot(o *options) *cobra.Command {
 		Use:   "eggs COMMAND",
 		Short: "command-line client for the EggsFS distributed file system",
 		Long: `eggs accesses the files of an EggsFS cluster (ls, put, get, …) and administers the
-cluster (status, gc, …). Paths are absolute within the file system, without a mount point.
+cluster (status, gc, …). An absolute path is a path in the cluster, without a mount point.
+A relative path is a path on a mount of that cluster.
 
 ` + keylessHelp + "\n\n" + settingsHelp + "\n\n" + exitCodes,
 		Example: `  eggs dev --nodes 3 --mount /tmp/mnt     run a local cluster until Ctrl-C
@@ -144,6 +146,8 @@ cluster (status, gc, …). Paths are absolute within the file system, without a 
 			root.AddCommand(c)
 		}
 	}
+	aliases.Add(root)
+	o.resolveFirst(root)
 	root.SetHelpCommandGroupID("tools")
 	root.SetCompletionCommandGroupID("tools")
 	return root

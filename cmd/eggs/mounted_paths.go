@@ -5,38 +5,22 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
-	"sync"
-	"time"
-
-	"github.com/spf13/cobra"
 
 	"eggsfs/client"
-	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/cmd/eggs/internal/mountpath"
-	"eggsfs/cmd/eggs/internal/nodeaddr"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/model/fileattr"
 )
 
-const (
-	// maxMountedPaths of a command line are examined. A shell pattern can yield thousands with the same mistake.
-	maxMountedPaths = 10
-	// mountedPathsTime bounds the requests for them, which only serve a hint.
-	mountedPathsTime = 3 * time.Second
-)
+// maxHints are printed for a command line. A shell pattern can yield thousands of paths with the same mistake.
+const maxHints = 10
 
-// mountedPaths finds the arguments that are paths on a local mount, where the command needs paths in the cluster. It
-// only gives hints: a command never works on another path than it was given.
-type mountedPaths struct {
-	given []string
-	once  sync.Once
-	hints []string
-	// mistaken has the clean paths of which not even the mount point exists in the cluster. Another missing path may be
-	// one to create.
-	mistaken map[string]bool
+// mountHints are about absolute paths that are missing in the cluster, and lie on a local mount.
+type mountHints struct {
+	lines      []string
+	suspicious bool // they are also printed if the command succeeds
 }
 
 // hintedError is an error with lines to print after it.
@@ -47,130 +31,68 @@ type hintedError struct {
 
 func (e hintedError) Unwrap() error { return e.error }
 
-// clusterPathsOf returns the absolute paths of a command line that are meant to be in the cluster.
-func clusterPathsOf(cmd *cobra.Command, a []string) []string {
-	switch strings.TrimPrefix(cmd.CommandPath(), "eggs ") {
-	case "backup", "disk add":
-		a = nil
-	case "put", "store restore":
-		a = a[len(a)-1:]
-	case "get", "store copy":
-		a = a[:len(a)-1]
-	case "ln":
-		if cmd.Flags().Changed("symbolic") {
-			a = a[1:]
-		}
-	case "snapshot restore":
-		a = []string{a[0], cmd.Flag("to").Value.String()}
+// examine adds a hint for such a path. It refuses one of which not even the mount point exists in the cluster, if the
+// mount is of this cluster. Another missing path may be one to create.
+func (r *resolver) examine(ctx context.Context, p string, hints *mountHints) error {
+	missing := func(p string) bool {
+		_, err := r.c.Walk(ctx, p)
+		return errors.Is(err, eggs.NotExist)
 	}
-	return slices.DeleteFunc(slices.Clone(a), func(p string) bool { return !path.IsAbs(p) })
+	at, _ := r.table.Locate(p)
+	if len(hints.lines) == maxHints || !missing(p) {
+		return nil
+	}
+	hint := r.hint(ctx, p, at)
+	if hint == "" {
+		return nil
+	}
+	if missing(at.Mountpoint) && missing(path.Dir(path.Clean(p))) {
+		if r.own.Includes(strings.Split(at.Addresses, ",")) {
+			way := fmt.Sprintf("if you mean that path in the cluster, first run: eggs mkdir -p %s && eggs mkdir %s",
+				display.ShellWord(path.Dir(at.Mountpoint)), display.ShellWord(at.Mountpoint))
+			refusal := plainError{quoted(p) + ": not a path in the cluster", eggs.NotExist}
+			return hintedError{refusal, []string{hint, way}}
+		}
+		hints.suspicious = true
+	}
+	hints.lines = append(hints.lines, hint)
+	return nil
 }
 
-// examine prepares the hints. It runs before the command, which may create or remove the paths.
-func (m *mountedPaths) examine(ctx context.Context, c *client.Client, seeds string) {
-	m.once.Do(func() {
-		if len(m.given) == 0 {
-			return
-		}
-		ctx, cancel := context.WithTimeout(ctx, mountedPathsTime)
-		defer cancel()
-		missing := func(p string) bool {
-			_, err := c.Walk(ctx, p)
-			return errors.Is(err, eggs.NotExist)
-		}
-		m.mistaken = map[string]bool{}
-		table, examined := mountpath.Read(mountTable), 0
-		for _, p := range m.given {
-			if examined == maxMountedPaths || ctx.Err() != nil {
-				return
-			}
-			at, ok := table.Locate(p)
-			if !ok {
-				continue
-			}
-			examined++
-			if !missing(p) {
-				continue
-			}
-			hint := mountHint(ctx, c, seeds, p, at)
-			if hint == "" {
-				continue
-			}
-			m.hints = append(m.hints, hint)
-			if clean := path.Clean(p); missing(at.Mountpoint) && missing(path.Dir(clean)) {
-				m.mistaken[clean] = true
-			}
-		}
-	})
-}
-
-// withMountHints adds the hints to the result of a command. Those of one that has succeeded, as 'rm -f' and 'mkdir -p'
-// do, are printed.
-func (o *options) withMountHints(ctx context.Context, err error) error {
-	hints := o.mounted.hints
-	cause := err
-	if usage, ok := cause.(helpError); ok {
-		cause = usage.error
+// withMountHints adds the hints to the result of a command.
+func (o *options) withMountHints(err error) error {
+	if err != nil && len(o.mounted.lines) > 0 {
+		return hintedError{err, o.mounted.lines}
 	}
-	if partly, ok := cause.(partlyError); ok {
-		cause = partly.error
-	}
-	if relative, ok := errors.AsType[fspath.RelativeError](cause); ok {
-		hints = append(hints, o.relativePathHints(ctx, relative.Path)...)
-	}
-	if err != nil && len(hints) > 0 {
-		return hintedError{err, hints}
-	}
-	if len(o.mounted.mistaken) > 0 {
-		for _, hint := range hints {
+	if o.mounted.suspicious {
+		for _, hint := range o.mounted.lines {
 			o.say("note: %s", hint)
 		}
 	}
 	return err
 }
 
-// relativePathHints connects by itself, since most commands refuse a relative path before they do.
-func (o *options) relativePathHints(ctx context.Context, p string) []string {
-	at, ok := mountpath.Read(mountTable).Locate(p)
-	if !ok {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, mountedPathsTime)
-	defer cancel()
-	c, err := o.open(ctx)
-	if err != nil {
-		return []string{sourceHint(p, at)}
-	}
-	defer c.Close()
-	return []string{mountHint(ctx, c, o.cluster, p, at)}
-}
-
-// mountHint says how a path on a mount is written for this client. It returns "" if that is the same.
-func mountHint(ctx context.Context, c *client.Client, seeds, p string, at mountpath.Location) string {
-	own, source := nodeaddr.ClusterOf(c.Routes(), strings.Split(seeds, ",")), strings.Split(at.Addresses, ",")
-	if own.Excludes(source) {
+// hint says how a path on a mount is written for this client. It returns "" if that is the same.
+func (r *resolver) hint(ctx context.Context, p string, at mountpath.Location) string {
+	source := strings.Split(at.Addresses, ",")
+	if r.own.Excludes(source) {
 		return fmt.Sprintf("%s is on the mount %s of another cluster; with --cluster %s it is %s",
 			quoted(p), quoted(at.Mountpoint), display.ShellWord(at.Addresses), asArguments(at.Base, at.Below))
 	}
-	base, ok := mountedBase(ctx, c, at)
+	base, ok := mountedBase(ctx, r.c, at)
 	switch {
 	case path.Join(base, at.Below) == path.Clean(p):
 		return ""
 	case !ok:
-		return sourceHint(p, at)
+		return fmt.Sprintf("%s is on the mount %s of %s; with that mount's key it is %s",
+			quoted(p), quoted(at.Mountpoint), quoted(at.Addresses), asArguments(at.Base, at.Below))
 	}
 	where := "in the cluster"
-	if !own.Includes(source) {
+	if !r.own.Includes(source) {
 		where = "if that is of this cluster,"
 	}
 	return fmt.Sprintf("%s is on the mount %s; %s it is %s", quoted(p), quoted(at.Mountpoint), where,
 		asArguments(base, at.Below))
-}
-
-// sourceHint is the hint that follows from the mount table alone.
-func sourceHint(p string, at mountpath.Location) string {
-	return fmt.Sprintf("%s is on the mount %s of %s; with that mount's key it is %s",
-		quoted(p), quoted(at.Mountpoint), quoted(at.Addresses), asArguments(at.Base, at.Below))
 }
 
 // mountedBase returns the client's path of what is mounted, or at.Base and false if it finds none. The two differ if
@@ -184,7 +106,7 @@ func mountedBase(ctx context.Context, c *client.Client, at mountpath.Location) (
 		return at.Base, false
 	}
 	roots, err := c.SnapshotRoots(ctx, id)
-	if root := roots[id]; err == nil && root.Path != "" && root.Path != root.IDPath() {
+	if root := roots[id]; err == nil && !root.Removed && root.Path != root.IDPath() {
 		return root.Path, true
 	}
 	return at.Base, false

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/mountpath"
+	"eggsfs/cmd/eggs/internal/nodeaddr"
 	"eggsfs/internal/testing/require"
 )
 
@@ -23,23 +24,9 @@ func TestPathOnMount(t *testing.T) {
 	require.NoError(t, os.WriteFile(mountTable, []byte(table), 0o600))
 	s.run(exitOK, "mkdir /home")
 	s.run(exitOK, "snapshot make /home a")
-	for _, line := range []string{
-		"undelete P", "undelete --unfinished P", "ls P", "ls --at a P", "cat P", "stat P", "du P", "df P", "find P",
-		"rm P", "mkdir P", "mv P /x", "mv /home P", "cp P /x", "ln P /x", "get P x", "put local P", "chmod 600 P",
-		"chown 1 P", "snapshots P", "policy get P", "policy set P snapshot=1d", "gc P", "gc --now P", "explain P",
-		"locks P", "snapshot make P b", "snapshot list P", "snapshot remove P a", "snapshot schedule P daily=1",
-		"snapshot diff P a", "snapshot restore --to P /home a", "volume make P", "volume remove P", "mirror promote P",
-	} {
-		for _, p := range []string{dir + "/d/f", "d/f"} {
-			code, out := runCommand(t, append(strings.Fields(strings.Replace(line, "P", p, 1)), s.flags...))
-			if code == exitOK || !strings.HasSuffix(out, "it is /home/d/f\n") {
-				t.Errorf("eggs %s with %s: exit code %d; it printed\n%s", line, p, code, out)
-			}
-		}
-	}
 	s.run(exitNotFound, "cat "+dir+"/.snapshot/1h/f", "it is --at 1h /home/f")
 	s.run(exitNotFound, "undelete "+dir+"/f", "/f: not a path in the cluster")
-	s.run(exitOK, "rm -f "+dir+"/f", "it is /home/f")
+	s.run(exitNotFound, "rm -f "+dir+"/f", "it is /home/f")
 	noHint := func(line string) {
 		if _, out := runCommand(t, append(strings.Fields(line), s.flags...)); strings.Contains(out, "the mount") {
 			t.Errorf("eggs %s printed\n%s", line, out)
@@ -49,7 +36,13 @@ func TestPathOnMount(t *testing.T) {
 	noHint("get /no " + dir + "/x")
 	noHint("ln -s " + dir + "/x /link")
 	noHint("snapshot remove /home b")
-	s.run(exitOK, "mkdir -p "+dir+"/d", "it is /home/d")
+	way := "eggs mkdir -p " + filepath.Dir(dir) + " && eggs mkdir " + dir
+	s.run(exitNotFound, "mkdir -p "+dir+"/d", "it is /home/d", way)
+	s.run(exitNotFound, "ls /"+strings.Split(dir, "/")[1])
+	for line := range strings.SplitSeq(way, " && ") {
+		s.run(exitOK, strings.TrimPrefix(line, "eggs "))
+	}
+	s.run(exitNotFound, "cat "+dir+"/f", "it is /home/f")
 	noHint("mkdir " + dir + "/e")
 	noHint("cat " + dir + "/e")
 }
@@ -74,7 +67,8 @@ func TestMountHint(t *testing.T) {
 		{s.c, "no:address", "/", "/ann", "; if that is of this cluster, it is /ann/f"},
 		{s.c, "127.0.0.1:1", "/d", "/ann", " of another cluster; with --cluster 127.0.0.1:1 it is /d/f"},
 	} {
-		got := mountHint(t.Context(), x.c, own, "/m/f", mountpath.Location{
+		r := resolver{c: x.c, own: nodeaddr.ClusterOf(x.c.Routes(), []string{own})}
+		got := r.hint(t.Context(), "/m/f", mountpath.Location{
 			Mountpoint: "/m", Addresses: x.source, Base: x.base, BaseInode: s.attr(x.mounted).ID.Ino(), Below: "/f",
 		})
 		if got != "/m/f is on the mount /m"+x.want {

@@ -30,7 +30,9 @@ type options struct {
 
 	settings string         // path of the settings file
 	command  *cobra.Command // the one below the root that is running
-	mounted  mountedPaths
+	mounted  mountHints
+
+	throughMounts map[*cobra.Command]runFunc // see throughMount
 
 	streamMemory int64 // see client.Config
 }
@@ -47,6 +49,7 @@ func (o *options) addFlags(f *pflag.FlagSet) {
 		"$XDG_CONFIG_HOME/eggsfs/eggs.yaml, then /etc/eggsfs/eggs.yaml)")
 	o.output = "table"
 	f.VarP((*outputFlag)(&o.output), "output", "o", "table or json")
+	addJSONFlag(f, &o.output)
 	f.BoolVarP(&o.quiet, "quiet", "q", false, "suppress progress and informational output")
 	unitflag.Duration(f, &o.timeout, "timeout", 30*time.Second,
 		"timeout of each request, including retries during a failover")
@@ -113,7 +116,6 @@ func (o *options) open(ctx context.Context) (*client.Client, error) {
 		c.Close()
 		return nil, err
 	}
-	o.mounted.examine(ctx, c, o.cluster)
 	return c, nil
 }
 

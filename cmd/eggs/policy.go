@@ -20,8 +20,8 @@ import (
 
 func policyCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "policy", Short: "show or set the policies of a directory or a linked file"}
-	cmd.AddCommand(o.withMounts(policyGetCommand(o), allPaths, o.onMounts(o.policyOnMount)),
-		o.withMounts(o.withYesFlag(policySetCommand(o)), dirOfUserPolicy, o.setPolicyOnMount, "all"))
+	cmd.AddCommand(o.throughMount(policyGetCommand(o), o.onMounts(o.policyOnMount)),
+		o.throughMount(o.withYesFlag(policySetCommand(o)), o.setPolicyOnMount, "all"))
 	return cmd
 }
 
@@ -112,7 +112,7 @@ One tag chooses the metadata shards of new directories. It needs the cluster key
   shards=per-subdirectory  keep the tree of each subdirectory of DIR in one shard, up to 500,000
                       entries. Hard links, moves and rmdir get faster there, and the tree has the
                       throughput of one leader. It is meant for /home
-  shards=none
+  shards=none         remove that tag of DIR
 
 The root of a volume inherits neither tags nor limits.
 
@@ -183,7 +183,10 @@ func (o *options) setPolicy(
 		return err
 	}
 	budget, oldBudget := int64(tags.GetHistory().GetMaxBytes()), int64(dir.Policies.GetHistory().GetMaxBytes())
-	losses := append(policyLosses(p, was, is), budgetLosses(p, oldBudget, budget, dir.Retained)...)
+	losses := policyLosses(p, was, is)
+	if isEmpty := dir.Usage == (eggs.Usage{}) && dir.Retained == 0; !isEmpty {
+		losses = append(losses, budgetLosses(p, oldBudget, budget, dir.Retained)...)
+	}
 	err = o.unprotect(ctx, losses, func() error { return c.SetPolicy(ctx, dir.ID, tags, clear) })
 	if err == nil {
 		o.warnOfExcess(p, dir, tags)

@@ -55,7 +55,8 @@ Exit codes: 0 ok, 1 failure (nothing was changed), 2 usage.`,
 			"--key-file /safe/cluster.key",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if check == (data != "") || check && (len(a) > 1 || drill) {
-				return usageError{errors.New("restore: give --data DIR, or --check")}
+				return usageError{errors.New("restore: give --data DIR, or --check. It restores a cluster from a " +
+					"backup; for files, use 'eggs undelete' or 'eggs snapshot restore'")}
 			}
 			if check {
 				return checkBackup(o, a[0])

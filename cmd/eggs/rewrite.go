@@ -71,7 +71,7 @@ not rewritten; the others as in 'eggs help'.`,
 			})(cmd, a)
 		},
 	}
-	cmd.Flags().BoolVarP(&cfg.DryRun, "dry-run", "n", false, "count what would be rewritten, and change nothing")
+	addDryRunFlag(cmd.Flags(), &cfg.DryRun, "count what would be rewritten, and change nothing")
 	cmd.Flags().BoolVar(&cfg.WeakenSnapshots, "weaken-snapshots", false,
 		"let the files of named snapshots lose redundancy, too")
 	addRateFlag(cmd, &limit, "write")

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"path"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +22,14 @@ func rmCommand(o *options) *cobra.Command {
 policy expires it; the nodes then free the blocks. 'eggs gc --now' frees them immediately.
 
 ` + exitCodes,
+		PreRunE: func(_ *cobra.Command, paths []string) error {
+			for _, p := range paths {
+				if name := path.Base(p); isRelative(p) && (name == "." || name == "..") {
+					return usageError{fmt.Errorf(`%s: "." and ".." are not removed: name the directory`, quoted(p))}
+				}
+			}
+			return nil
+		},
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			fsys := eggsfs.New(c).WithContext(ctx)
 			var failed []error

@@ -197,7 +197,7 @@ undone. The nodes then free what only these snapshots have retained. On a termin
 			return o.removeSnapshots(ctx, c, p, names)
 		}),
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the space that would be freed, and remove nothing")
+	addDryRunFlag(cmd.Flags(), &dryRun, "show the space that would be freed, and remove nothing")
 	return cmd
 }
 

@@ -51,19 +51,14 @@ only what still differs.
 ` + exitCodes,
 		Example: `  eggs snapshot restore --dry-run /data/sub before-run7
   eggs snapshot restore --to /scratch/run7 /data before-run7`,
-		PreRunE: func(cmd *cobra.Command, a []string) error {
-			if cmd.Flags().Changed("to") && to == "" {
-				return usageError{errors.New("--to: an empty path")}
-			}
-			return checkSnapshotNames(a[1])
-		},
+		PreRunE: func(_ *cobra.Command, a []string) error { return checkSnapshotNames(a[1]) },
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			r := &snapshotRestore{o: o, c: c, dryRun: dryRun, to: treesync.Destination{Client: c}}
 			return r.run(ctx, a[0], a[1], to)
 		}),
 	}
-	cmd.Flags().StringVar(&to, "to", "", "restore into `DIR` instead of in place")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list what would be done, and change nothing")
+	cmd.Flags().Var((*targetFlag)(&to), "to", "restore into `DIR` instead of in place")
+	addDryRunFlag(cmd.Flags(), &dryRun, "list what would be done, and change nothing")
 	return cmd
 }
 

@@ -59,7 +59,7 @@ Otherwise: ` + exitCodes,
 	notify.add(cmd.Flags())
 	var keyFlags []string // a monitor must not take the state of a mount for that of the cluster
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { keyFlags = append(keyFlags, f.Name) })
-	return o.withoutKey(cmd, o.statusOfMounts, keyFlags...)
+	return o.throughMount(cmd, o.statusOfMounts, keyFlags...)
 }
 
 // showStatus prints the status. With exit, the health is the exit code.

@@ -110,8 +110,6 @@ func (r *undeleteReport) explain(p string, wanted eggs.InodeID, below bool, err 
 func (r *undeleteReport) endPath(ctx context.Context, p string, report undelete.Report, err error) {
 	switch last := r.last; {
 	case err != nil && errors.Is(last.Err, err): // add has it
-	case errors.Is(err, eggs.NotExist) && r.o.mounted.mistaken[p]: // nothing is lost
-		r.failed = append(r.failed, plainError{quoted(p) + ": not a path in the cluster", err})
 	case errors.Is(err, context.Canceled):
 		r.failed = append(r.failed, plainError{"restore " + quoted(p) + ": interrupted: run it again to go on", err})
 	case err != nil:

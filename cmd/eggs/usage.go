@@ -34,22 +34,24 @@ func execute(ctx context.Context, line []string) error {
 	accepted, prepare := false, root.PersistentPreRunE
 	root.PersistentPreRunE = func(cmd *cobra.Command, a []string) error {
 		accepted = true
-		o.mounted.given = clusterPathsOf(cmd, a)
 		return prepare(cmd, a)
 	}
 	cmd, err := root.ExecuteContextC(ctx)
 	switch {
 	case err != nil && !accepted && stdout.err == nil:
+		if cmd == root && len(line) > 0 && guesses[line[0]] != "" {
+			err = unknownCommand(root, line[0])
+		}
 		err = usageError{err} // cobra refused the line, as it does for an unknown command
 	case err == nil && refused != nil:
 		err = usageError{refused}
 	case err == nil:
 		err = stdout.err
 	}
-	if isUsage(err) {
+	if _, hinted := err.(hintedError); isUsage(err) && !hinted {
 		err = helpError{err, helpLine(cmd)}
 	}
-	return o.withMountHints(ctx, err)
+	return o.withMountHints(err)
 }
 
 // helpLine returns the command line that prints the help of a command, such as "eggs help disk retire".
@@ -65,7 +67,7 @@ func helpLine(cmd *cobra.Command) string {
 func checkHelp(cmd *cobra.Command, line []string) error {
 	flags := cmd.Flags()
 	if !cmd.Runnable() && flags.NArg() > 0 {
-		return fmt.Errorf("unknown command %q for %q", flags.Arg(0), cmd.CommandPath())
+		return unknownCommand(cmd, flags.Arg(0))
 	}
 	if !flags.Changed("help") || slices.Contains(line, "--help") || slices.Contains(line, "-help") {
 		return nil
@@ -107,7 +109,7 @@ func (o *options) checkHumanFlag(cmd *cobra.Command) error {
 func checkTopic(help *cobra.Command, words []string) error {
 	cmd, rest, err := help.Root().Find(words)
 	if err == nil && len(rest) > 0 && !cmd.Runnable() {
-		return fmt.Errorf("unknown command %q for %q", rest[0], cmd.CommandPath())
+		return unknownCommand(cmd, rest[0])
 	}
 	return err
 }

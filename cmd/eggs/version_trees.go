@@ -5,7 +5,6 @@ import (
 	"context"
 	"os"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -65,34 +64,28 @@ func (run versionsCommand) inCluster(o *options) runFunc {
 	})
 }
 
-// withVersions completes a command whose RunE is for paths in the cluster. A key is also used for relative paths on a
-// mount that it reaches. keyFlags need paths in the cluster.
-func (o *options) withVersions(cmd *cobra.Command, run versionsCommand, keyFlags ...string) *cobra.Command {
-	inCluster := cmd.RunE
-	onMounts := o.onMounts(func(ctx context.Context, paths []string) error { return run(ctx, mountsTree, paths) })
-	o.withoutKey(cmd, onMounts, keyFlags...)
-	o.withRelativePaths(cmd, allPaths, func(cmd *cobra.Command, a []string) error {
-		tree, ok := o.openMounted(cmd, a)
-		switch {
-		case ok:
-			defer closeClient(tree.c)
-			return run(cmd.Context(), tree, a)
-		case asksForKey(cmd):
-			return inCluster(cmd, a) // it refuses the paths, and explains them
+// onMounts is how such a command takes paths on a mount. It uses a key that may change them.
+func (run versionsCommand) onMounts(o *options) runFunc {
+	return func(cmd *cobra.Command, a []string) error {
+		if o.missingKey() == nil {
+			if tree, ok := o.openMounted(cmd, a); ok {
+				defer closeClient(tree.c)
+				return run(cmd.Context(), tree, a)
+			} else if asksForKey(cmd) {
+				return errNotThroughMount
+			}
+			o.say("note: the key is not used, since it cannot change these paths")
 		}
-		o.say("note: the key is not used, since it cannot change these paths")
-		return onMounts(cmd, a)
-	})
-	withPaths := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, a []string) error { return withPaths(cmd, o.fromRemovedDirectory(a)) }
-	return cmd
+		withoutKey := func(ctx context.Context, paths []string) error { return run(ctx, mountsTree, paths) }
+		return o.onMounts(withoutKey)(cmd, a)
+	}
 }
 
-// fromRemovedDirectory returns paths that lead through the working directory's name, if that directory was removed.
-func (o *options) fromRemovedDirectory(paths []string) []string {
+// leaveRemovedDirectory makes relative paths lead through the working directory's name, if that directory was removed.
+func (o *options) leaveRemovedDirectory(paths []*string) {
 	was := os.Getenv("PWD")
 	if _, err := unix.Getwd(); err != unix.ENOENT || !path.IsAbs(was) {
-		return paths
+		return
 	}
 	up, down := "", ""
 	for dir := path.Clean(was); dir != "/"; dir = path.Dir(dir) {
@@ -103,13 +96,11 @@ func (o *options) fromRemovedDirectory(paths []string) []string {
 		}
 	}
 	o.say("note: the working directory was removed; after its restore, run: cd %s", display.ShellWord(was))
-	paths = slices.Clone(paths)
-	for i, p := range paths {
-		if p != "" && !path.IsAbs(p) {
-			paths[i] = up + path.Join(down, p)
+	for _, p := range paths {
+		if *p != "" && !path.IsAbs(*p) {
+			*p = up + path.Join(down, *p)
 		}
 	}
-	return paths
 }
 
 // openMounted connects to the cluster on whose mount some local paths are. It reports false unless they are all on one,

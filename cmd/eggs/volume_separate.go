@@ -49,7 +49,7 @@ of the volume uses stay with it, even if that file is deleted: run 'eggs gc --no
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "list the copies and the amounts, and change nothing")
+	addDryRunFlag(cmd.Flags(), &dryRun, "list the copies and the amounts, and change nothing")
 	return cmd
 }
 

@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/coredump"
 	"eggsfs/internal/display"
+	"eggsfs/internal/settings/aliases"
 )
 
 // Exit codes, as the help says them.
@@ -107,6 +108,7 @@ func newRoot() *cobra.Command {
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	s.addFlags(root)
 	root.AddCommand(userCommand(s), bucketCommand(s))
+	aliases.Add(root)
 	return root
 }
 

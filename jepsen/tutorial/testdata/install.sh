@@ -1,5 +1,5 @@
 # install.sh BIN CHECKOUT WORK: the steps of TestInstallAndRestore, which gives it namespaces of its own.
-# A machine is a set of /etc, /var/lib and /mnt. Functions stand in for systemctl, sudo, scp and mail.
+# A machine is a network namespace and a set of /etc, /var/lib and /mnt. Functions stand in for systemctl, sudo, scp and mail.
 set -eE
 [ $$ = 1 ]
 export work=$3
@@ -12,7 +12,7 @@ cd "$work"
 umask 022
 printf '#!/bin/sh\ncat\n' >bin/mail
 chmod 755 bin bin/mail
-ip link set lo up
+ip link add lan up type bridge
 
 await() {
   for _ in {1..1200}; do
@@ -22,7 +22,10 @@ await() {
   "$@"
 }
 sudo() { setpriv --reuid "$2" --regid "$2" --clear-groups "${@:3}"; }
-scp() { cp "$work/1${1#*:}" "$2"; }
+scp() {
+  local words=("${@/#root@10.0.0./$work/}")
+  cp "${words[@]/:/}"
+}
 systemctl() {
   local dir=$work/$machine
   [ "${!#}" = eggsnode ] || return 0
@@ -36,14 +39,14 @@ systemctl() {
   : >"$dir/log"
   setpriv --reuid eggsfs --regid eggsfs --clear-groups eggsnode --config /etc/eggsfs/eggsnode.yaml &>>"$dir/log" &
   echo $! >"$dir/pid"
-  await grep '^ready:' "$dir/log"
+  [[ $* = *--no-block* ]] || await grep '^ready:' "$dir/log"
 }
 export -f await sudo scp systemctl
 
 # on MACHINE SCRIPT
 on() {
   echo "$1# $2" >&2
-  machine=$1 PATH=/usr/local/bin:/usr/bin:/bin unshare --mount bash -ec '
+  machine=$1 PATH=/usr/local/bin:/usr/bin:/bin nsenter --net="$1/net" unshare --mount bash -ec '
     mount --bind bin /usr/local/bin
     for dir in mnt var/lib etc; do mount -c --rbind $machine/$dir /$dir; done
     cd /
@@ -57,7 +60,7 @@ block() {
 }
 guide() { on "$1" "$(block guide/install.md "$2")"; }
 runbook() { on "$1" "$(block runbook/restore.md "$2" | sed "s|BACKUP|$backup|")"; }
-setting() { block guide/install.md "$2" | sed "s/^listen: 10.0.0.1/listen: 10.0.0.$1/" >>"$1/etc/eggsfs/eggsnode.yaml"; }
+settings() { block guide/install.md 'listen: ' >>"$1/etc/eggsfs/eggsnode.yaml"; }
 
 # install_system MACHINE UID gives a machine a new system drive with the package.
 install_system() {
@@ -66,23 +69,21 @@ install_system() {
   printf '%s::/:/bin/sh\n' root:x:0:0 "eggsfs:x:$2:$2" anna:x:1000:100 >"$1/etc/passwd"
   printf '%s:\n' root:x:0 "eggsfs:x:$2" users:x:100 >"$1/etc/group"
   cp packaging/eggsnode.yaml "$1/etc/eggsfs/"
-  setting "$1" 'listen: '
 }
 
 for m in 1 2 3; do
-  ip address add 10.0.0.$m dev lo
+  mkdir $m && touch $m/net && unshare --net=$m/net ip link set lo up
+  ip link add to$m up master lan type veth peer eth0 netns ./$m/net
+  nsenter --net=$m/net sh -c "ip address add 10.0.0.$m/24 dev eth0 && ip link set eth0 up"
   for d in d1 d2; do
     mkdir -p $m/mnt/$d
     mount -t tmpfs -o size=16g,mode=755 none $m/mnt/$d
   done
   install_system $m 901
 done
-guide 1 'enable --now eggsnode'
-for m in 1 2 3; do
-  guide $m 'scp root@'
-  setting $m 'key-file: '
-  guide $m 'enable --now eggsnode'
-done
+settings 1
+guide 1 'eggs key new'
+for m in 1 2 3; do guide $m 'no-block eggsnode'; done
 await on 1 'eggs status --exit-code'
 guide 1 /home/anna
 on 1 'eggs policy get /home' | grep -w 168h
@@ -101,14 +102,14 @@ on 1 'eggs status'
 for m in 1 2 3; do on $m 'systemctl stop eggsnode'; done
 for m in 1 2 3; do
   install_system $m 902
-  setting $m 'key-file: '
+  settings $m
   runbook $m 'chown -R'
   runbook $m 'sudo -u eggsfs eggsnode'
 done
 backup=$(runbook 1 'ls -t')
 runbook 1 '--key-file /var/lib/eggsfs/cluster.key'
 for m in 1 2 3; do
-  guide $m 'scp root@'
+  on $m "$(block reference/node.md 'scp root@')"
   on $m 'systemctl start eggsnode'
 done
 await on 3 'eggs fsck'

@@ -20,7 +20,7 @@ func (e SyntaxError) Unwrap() error { return e.error }
 type RelativeError struct{ Path string }
 
 func (e RelativeError) Error() string {
-	return display.Quote(e.Path) + ": paths are absolute in the file system, as /data/x"
+	return display.Quote(e.Path) + ": paths are absolute in the file system, as /data/x, or relative on a mount"
 }
 
 // ErrorAt adds the path of the command line that an error is about.

@@ -30,6 +30,7 @@ type Location struct {
 	Base       string // the path of what is mounted, by the mount table and as the mount's key sees it
 	BaseInode  uint64 // its inode number; 0: unknown
 	Below      string // the rest of the path, from "/"
+	ReadOnly   bool   // as are the mounts of snapshots and past times
 }
 
 // Table is a mount table.
@@ -78,8 +79,9 @@ func (t Table) Locate(p string) (Location, bool) {
 	addresses, subdir := mountctl.SplitSource(m.Source)
 	l := Location{
 		Mountpoint: m.Mountpoint, Addresses: addresses,
-		Base:  path.Join("/", subdir, strings.TrimSuffix(m.Root, "//deleted")),
-		Below: path.Join("/", strings.TrimPrefix(p, m.Mountpoint)),
+		ReadOnly: slices.Contains(strings.Split(m.Options+","+m.VFSOptions, ","), "ro"),
+		Base:     path.Join("/", subdir, strings.TrimSuffix(m.Root, "//deleted")),
+		Below:    path.Join("/", strings.TrimPrefix(p, m.Mountpoint)),
 	}
 	if _, local := t.mountOf(path.Dir(m.Mountpoint)); local {
 		l.BaseInode = cachedInode(m)

@@ -60,6 +60,7 @@ func (t *Clone) resolve(ctx context.Context, from, to string, several bool) (pla
 	}
 	there, err := fspath.Attr(fsys, to)
 	into := err == nil && there.ID.IsDir()
+	t.IntoDir = into
 	switch {
 	case several && !into:
 		return nil, cmp.Or(err, fspath.ErrorAt(to, eggs.NotDir))

@@ -28,6 +28,8 @@ type Options struct {
 	Delete bool
 	// DryRun, with Delete, only reports these names. Nothing is copied or verified.
 	DryRun bool
+	// Exclude are neither copied, verified nor deleted.
+	Exclude Excludes
 }
 
 // direction is what distinguishes Put, Get and Clone once their arguments are resolved.
@@ -50,6 +52,8 @@ type direction interface {
 type copier struct {
 	treeCopy
 	Options
+	IntoDir bool // the destination is an existing directory
+
 	direction direction
 	exclusive bool // a file that exists is an error
 	links     linkTable
@@ -109,8 +113,12 @@ func (t *copier) run(
 
 // entry copies one thing, whatever it is, to a name in a directory.
 func (t *copier) entry(ctx context.Context, e entry, name string, to target) {
-	if e.isDir {
-		t.folder(ctx, to.d, func(d *copiedDir) (func() error, error) { return t.dir(ctx, e, name, to, d) })
+	if t.isExcluded(to.d, name, e.isDir) {
+		t.Excluded()
+	} else if e.isDir {
+		t.folder(ctx, to.d, t.pathIn(to.d, name), func(d *copiedDir) (func() error, error) {
+			return t.dir(ctx, e, name, to, d)
+		})
 	} else {
 		t.file(ctx, to.d, func() error { return t.nonDir(ctx, e, name, to) })
 	}

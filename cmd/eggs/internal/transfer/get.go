@@ -23,8 +23,6 @@ import (
 // Get copies files and directories out of the file system.
 type Get struct {
 	copier
-	IntoDir bool // the destination is an existing directory
-
 	fsys      *eggsfs.FS
 	tree      client.API
 	sources   []string
@@ -44,8 +42,8 @@ func NewGet(fsys *eggsfs.FS, tree client.API, sources []string, local string, re
 	if !into && len(sources) > 1 {
 		return nil, &fs.PathError{Op: "get", Path: local, Err: syscall.ENOTDIR}
 	}
-	t := &Get{IntoDir: into, fsys: fsys, tree: tree, sources: sources, local: local, recursive: recursive}
-	t.direction = t
+	t := &Get{fsys: fsys, tree: tree, sources: sources, local: local, recursive: recursive}
+	t.direction, t.IntoDir = t, into
 	return t, nil
 }
 
@@ -119,7 +117,12 @@ func (*Get) isCurrent(have, want *attrs) bool {
 	return have.size == want.size && sameTime(have.mtime, want.mtime)
 }
 
-func (t *Get) resolved()                { t.Progress.Counted() }
+func (t *Get) resolved() {
+	if len(t.Exclude) == 0 { // the usage of a directory includes those
+		t.Progress.Counted()
+	}
+}
+
 func (t *Get) began(dir node)           { t.into.addLocal(dir.(*localNode).info) }
 func (*Get) errIsDir(path string) error { return pathError("get", path, syscall.EISDIR) }
 

@@ -22,8 +22,7 @@ import (
 // Put copies local files and directories into the file system.
 type Put struct {
 	copier
-	IntoDir bool // the destination is an existing directory
-	Count   bool // set before Run: also walk the sources, to tell Progress the total
+	Count bool // set before Run: also walk the sources, to tell Progress the total
 
 	fsys    *eggsfs.FS
 	sources []string
@@ -48,15 +47,15 @@ func NewPut(ctx context.Context, c *client.Client, sources []string, p string, e
 	if !into && len(sources) > 1 {
 		return nil, &eggs.Error{Op: "eggs put", Name: p, Kind: eggs.NotDir}
 	}
-	t := &Put{IntoDir: into, fsys: fsys, sources: sources, to: p, c: c}
-	t.direction, t.exclusive = t, exclusive
+	t := &Put{fsys: fsys, sources: sources, to: p, c: c}
+	t.direction, t.exclusive, t.IntoDir = t, exclusive, into
 	return t, nil
 }
 
 // Run copies, and returns the errors of the sources that could not be started.
 func (t *Put) Run(ctx context.Context, r Reporter) (missing []error) {
 	if t.Count {
-		go countLocal(ctx, t.sources, r.Progress)
+		go t.countLocal(ctx, r.Progress)
 	}
 	s := &cluster{tree: t.c, c: t.c, preserve: t.Preserve, exclusive: t.exclusive}
 	s.streams = semaphore.NewWeighted(streamBytes)
@@ -124,16 +123,25 @@ func (t *Put) checkSource(dir node) error {
 }
 
 // countLocal finds out how much there is to copy, for the progress.
-func countLocal(ctx context.Context, sources []string, progress Progress) {
-	for _, from := range sources {
+func (t *Put) countLocal(ctx context.Context, progress Progress) {
+	for _, from := range t.sources {
+		top := ""
+		if !OnlyContent(from) {
+			top = t.pathIn(nil, filepath.Base(from))
+		}
 		if real, err := filepath.EvalSymlinks(from); err == nil {
 			from = real
 		}
-		_ = filepath.WalkDir(from, func(_ string, e fs.DirEntry, err error) error {
+		_ = filepath.WalkDir(from, func(p string, e fs.DirEntry, err error) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			if err != nil || e.IsDir() {
+			below, _ := filepath.Rel(from, p) // it is below
+			excluded := err == nil && t.Exclude.match(path.Join("/", top, below)[1:], e.IsDir())
+			if excluded && e.IsDir() {
+				return fs.SkipDir
+			}
+			if err != nil || excluded || e.IsDir() {
 				return nil // the copy meets the same error
 			}
 			size := int64(0)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
@@ -22,7 +23,7 @@ type surplusWalk struct {
 // deleteSurplus runs before the copy: a name may have changed its type, and removals change link counts and the times
 // of directories. It returns an error if the copy must not begin.
 func (t *copier) deleteSurplus(ctx context.Context, j job) error {
-	if err := checkDeletes(ctx, j); err != nil {
+	if err := t.checkDeletes(ctx, j); err != nil {
 		return err
 	}
 	(&surplusWalk{copier: t, deletes: true}).enter(ctx, j.from, j.name, target{dir: j.to})
@@ -31,7 +32,7 @@ func (t *copier) deleteSurplus(ctx context.Context, j job) error {
 }
 
 // checkDeletes refuses a source that is no directory, or that would empty the destination.
-func checkDeletes(ctx context.Context, j job) error {
+func (t *copier) checkDeletes(ctx context.Context, j job) error {
 	from, err := j.from.open(ctx)
 	if err != nil {
 		return err
@@ -40,7 +41,7 @@ func checkDeletes(ctx context.Context, j job) error {
 	if !from.attrs().isDir() {
 		return fmt.Errorf("%s: not a directory, which --delete needs", quote(from.attrs().path))
 	}
-	if empty, err := isEmpty(ctx, from); err != nil || !empty {
+	if empty, err := t.isEmpty(ctx, from, j.name); err != nil || !empty {
 		return err
 	}
 	dir, err := openDir(ctx, j.to, j.name)
@@ -48,16 +49,18 @@ func checkDeletes(ctx context.Context, j job) error {
 		return err
 	}
 	defer dir.close()
-	if empty, err := isEmpty(ctx, dir); err != nil || empty {
+	if empty, err := t.isEmpty(ctx, dir, j.name); err != nil || empty {
 		return err
 	}
 	return fmt.Errorf("%s: the source is empty, so --delete would remove everything in %s: check that it is mounted",
 		quote(from.attrs().path), quote(dir.attrs().path))
 }
 
-func isEmpty(ctx context.Context, dir node) (bool, error) {
+// isEmpty reports whether a top directory of a job has only excluded names.
+func (t *copier) isEmpty(ctx context.Context, dir node, name string) (bool, error) {
+	d := &copiedDir{path: t.pathIn(nil, name)}
 	for page, err := range dir.list(ctx) {
-		if err != nil || len(page) > 0 {
+		if err != nil || slices.ContainsFunc(page, func(e entry) bool { return !t.isExcluded(d, e.name, e.isDir) }) {
 			return false, err
 		}
 	}
@@ -95,7 +98,10 @@ func (t *copier) reportSurplus(ctx context.Context, jobs []job) {
 
 // enter compares a directory of the source with the one that has a name in the destination.
 func (w *surplusWalk) enter(ctx context.Context, source entry, name string, in target) {
-	w.folder(ctx, in.d, func(d *copiedDir) (func() error, error) {
+	if w.isExcluded(in.d, name, true) {
+		return
+	}
+	w.folder(ctx, in.d, w.pathIn(in.d, name), func(d *copiedDir) (func() error, error) {
 		dir, err := openDir(ctx, in.dir, name)
 		if dir == nil {
 			return nil, err
@@ -127,31 +133,33 @@ func (w *surplusWalk) enter(ctx context.Context, source entry, name string, in t
 
 // compare handles an entry of the destination by what has its name in the source.
 func (w *surplusWalk) compare(ctx context.Context, from node, e entry, in target) error {
+	if w.isExcluded(in.d, e.name, e.isDir) {
+		return nil
+	}
 	source, err := from.lookup(ctx, e.name)
 	absent := errors.Is(err, fs.ErrNotExist) && !errors.Is(err, client.ErrSnapshotRemoved)
 	switch {
 	case err != nil && !absent:
 		return err
+	case !absent && w.isExcluded(in.d, e.name, source.isDir):
 	case !absent && e.name == fileattr.SnapshotDir: // a mount has this name in every directory
 	case !absent && source.isDir == e.isDir:
 		if e.isDir {
 			w.enter(ctx, source, e.name, in)
 		}
-	case w.deletes && e.isDir:
+	case w.deletes && e.isDir, absent && w.Delete && e.isDir && len(w.Exclude) > 0: // it may have had to stay
 		w.deleteTree(ctx, e, in)
-	case w.deletes:
+	case w.deletes, absent && w.Delete:
 		return w.delete(ctx, e, in.dir)
-	case absent && w.Delete:
-		return fmt.Errorf("%s: only the destination has it, despite --delete", quote(in.dir.pathOf(e.name)))
 	case absent:
 		w.Surplus(in.dir.pathOf(e.name))
 	}
 	return nil
 }
 
-// deleteTree removes a directory after all that is in it.
+// deleteTree removes a directory after all that is in it. Excluded names stay, with the directories above them.
 func (w *surplusWalk) deleteTree(ctx context.Context, e entry, in target) {
-	w.folder(ctx, in.d, func(d *copiedDir) (func() error, error) {
+	w.folder(ctx, in.d, w.pathIn(in.d, e.name), func(d *copiedDir) (func() error, error) {
 		dir, err := openDir(ctx, in.dir, e.name)
 		if dir == nil {
 			return nil, err
@@ -165,9 +173,17 @@ func (w *surplusWalk) deleteTree(ctx context.Context, e entry, in target) {
 		case e.name == fileattr.GatewayDir && isInCluster(dir):
 			return nil, errKept(dir, "it has the accounts, settings or uploads of an S3 gateway")
 		}
-		finish := func() error { return w.delete(ctx, e, in.dir) }
+		finish := func() error {
+			if d.keeps.Load() {
+				in.d.keeps.Store(true)
+				return nil
+			}
+			return w.delete(ctx, e, in.dir)
+		}
 		return finish, w.eachEntry(ctx, dir, func(below entry) {
-			if below.isDir {
+			if w.isExcluded(d, below.name, below.isDir) {
+				d.keeps.Store(true)
+			} else if below.isDir {
 				w.deleteTree(ctx, below, target{dir: dir, d: d})
 			} else {
 				w.file(ctx, d, func() error { return w.delete(ctx, below, dir) })
@@ -176,8 +192,11 @@ func (w *surplusWalk) deleteTree(ctx context.Context, e entry, in target) {
 	})
 }
 
-// delete removes a file or an empty directory.
+// delete removes a file or an empty directory. The verification reports it instead.
 func (w *surplusWalk) delete(ctx context.Context, e entry, dir node) error {
+	if !w.deletes {
+		return fmt.Errorf("%s: only the destination has it, despite --delete", quote(dir.pathOf(e.name)))
+	}
 	if !w.DryRun {
 		if err := dir.removeEntry(ctx, e); err != nil {
 			return fspath.UnlessGone(err)

@@ -25,6 +25,7 @@ const (
 type Reporter struct {
 	Failures Failures
 	Progress Progress
+	Excluded func()            // counts the topmost names of the source that Options.Exclude matches
 	LeftOut  func(path string) // gets the sockets, pipes and devices that are not copied
 	// Surplus gets the names that only the destination has. With Options.Delete these are all that are removed, or
 	// would be. Otherwise they are the topmost ones that the verification finds.
@@ -76,6 +77,8 @@ func (t *treeCopy) wait() {
 // copiedDir is a directory that is being copied. It gets its permissions and times when all that is in it is there.
 type copiedDir struct {
 	parent *copiedDir
+	path   string       // see pathIn
+	keeps  atomic.Bool  // --delete has spared a name below it
 	left   atomic.Int64 // entries that are not done, and the reading of the directory
 	finish func()
 	open   []node
@@ -117,12 +120,12 @@ func (t *treeCopy) file(ctx context.Context, in *copiedDir, work func() error) {
 // folder runs work for a directory, which is in another one unless that is nil. work gets it as the folder for its
 // entries, and returns what is to be done at its end.
 func (t *treeCopy) folder(
-	ctx context.Context, parent *copiedDir, work func(d *copiedDir) (finish func() error, err error),
+	ctx context.Context, parent *copiedDir, path string, work func(d *copiedDir) (finish func() error, err error),
 ) {
 	if t.Failures.Ended(ctx) {
 		return
 	}
-	d := &copiedDir{parent: parent}
+	d := &copiedDir{parent: parent, path: path}
 	parent.begin()
 	d.begin()
 	run := func() error {

@@ -29,9 +29,13 @@ func (t *copier) verify(ctx context.Context, plans []plan) {
 }
 
 func (t *copier) verifyEntry(ctx context.Context, e entry, name string, to target) {
-	if e.isDir {
-		t.folder(ctx, to.d, func(d *copiedDir) (func() error, error) { return nil, t.verifyDir(ctx, e, name, to, d) })
-	} else {
+	switch {
+	case t.isExcluded(to.d, name, e.isDir):
+	case e.isDir:
+		t.folder(ctx, to.d, t.pathIn(to.d, name), func(d *copiedDir) (func() error, error) {
+			return nil, t.verifyDir(ctx, e, name, to, d)
+		})
+	default:
 		t.file(ctx, to.d, func() error { return t.verifyFile(ctx, e, name, to) })
 	}
 }

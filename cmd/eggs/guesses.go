@@ -1,0 +1,53 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// guesses has advice for the commands that people expect, and that have another name or program.
+var guesses = map[string]string{
+	"mount": "eggsfuse mounts the file system: eggsfuse ADDR MOUNTPOINT",
+	"quota": "'eggs policy set DIR quota=SIZE' sets a quota, and 'eggs df DIR' shows it",
+	"list":  "use 'eggs ls'", "remove": "use 'eggs rm'", "delete": "use 'eggs rm'",
+	"disk remove": "use 'eggs disk drain', and then 'eggs disk retire'",
+	"disk delete": "use 'eggs disk drain', and then 'eggs disk retire'",
+	"key remove":  "use 'eggs key revoke'", "key delete": "use 'eggs key revoke'",
+}
+
+// unknownCommand is the error for a word that is no command below parent.
+func unknownCommand(parent *cobra.Command, word string) error {
+	text := fmt.Sprintf("unknown command %q for %q", word, parent.CommandPath())
+	parent.SuggestionsMinimumDistance = 2
+	if advice, ok := guesses[strings.TrimPrefix(parent.CommandPath()+" "+word, "eggs ")]; ok {
+		text += ": " + advice
+	} else if similar := parent.SuggestionsFor(word); len(similar) > 0 {
+		text += ": did you mean " + strings.Join(similar, " or ") + "?"
+	}
+	return errors.New(text)
+}
+
+// addJSONFlag adds --json, which sets --output.
+func addJSONFlag(f *pflag.FlagSet, output *string) {
+	f.BoolFunc("json", "the same as -o json", func(value string) error {
+		on, err := strconv.ParseBool(value)
+		if on {
+			*output = "json"
+		}
+		return err
+	})
+}
+
+// addDryRunFlag adds --dry-run, with the short form -n unless the command has that already.
+func addDryRunFlag(f *pflag.FlagSet, dryRun *bool, usage string) {
+	short := "n"
+	if f.ShorthandLookup(short) != nil {
+		short = ""
+	}
+	f.BoolVarP(dryRun, "dry-run", short, false, usage)
+}

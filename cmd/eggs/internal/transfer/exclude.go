@@ -1,0 +1,70 @@
+package transfer
+
+import (
+	"errors"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Excludes are patterns for the names that a copy ignores on both sides, as those of rsync(1).
+type Excludes []string
+
+// Add adds a pattern. It refuses what rsync would read in another way.
+func (x *Excludes) Add(pattern string) error {
+	isNoName := func(name string) bool { return name == "" || name == "." || name == ".." }
+	switch {
+	case strings.Trim(pattern, "/") == "":
+		return errors.New("the pattern has no name")
+	case strings.Contains(pattern, "**") || strings.Contains(pattern, "[:"):
+		return errors.New("** and character classes are not supported: a pattern matches at any depth anyway")
+	case slices.ContainsFunc(namesOf(pattern), isNoName):
+		return errors.New(`no path has "." or "..", or an empty name: begin with / for the top of the copy`)
+	}
+	for _, name := range namesOf(pattern) {
+		if _, err := path.Match(name, ""); err != nil {
+			return err
+		}
+	}
+	*x = append(*x, pattern)
+	return nil
+}
+
+// namesOf returns the parts of a pattern for path.Match.
+func namesOf(pattern string) []string {
+	return strings.Split(strings.ReplaceAll(strings.Trim(pattern, "/"), "[!", "[^"), "/")
+}
+
+// match reports whether a path below the destination of the command line is excluded.
+func (x Excludes) match(p string, isDir bool) bool {
+	if len(x) == 0 || p == "" {
+		return false
+	}
+	names := strings.Split(p, "/")
+	return slices.ContainsFunc(x, func(pattern string) bool {
+		want := namesOf(pattern)
+		above := len(names) - len(want)
+		tooDeep, wrongKind := above > 0 && pattern[0] == '/', !isDir && strings.HasSuffix(pattern, "/")
+		return above >= 0 && !tooDeep && !wrongKind && slices.EqualFunc(want, names[above:], matchName)
+	})
+}
+
+func matchName(pattern, name string) bool {
+	ok, _ := path.Match(pattern, name) // Add has checked it
+	return ok
+}
+
+// pathIn returns the path that Excludes match for a name in a directory, or for a job's name if that is nil.
+func (t *copier) pathIn(d *copiedDir, name string) string {
+	switch {
+	case d != nil:
+		return path.Join(d.path, name)
+	case t.IntoDir && name != ".":
+		return name
+	}
+	return ""
+}
+
+func (t *copier) isExcluded(d *copiedDir, name string, isDir bool) bool {
+	return len(t.Exclude) > 0 && t.Exclude.match(t.pathIn(d, name), isDir)
+}

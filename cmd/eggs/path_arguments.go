@@ -1,0 +1,67 @@
+package main
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// pathArguments says which arguments of each command are paths in the cluster. The flags are in pathFlags.
+var pathArguments = map[string]func([]string) []string{
+	"cat": allArguments, "cp": allArguments, "df": allArguments, "du": allArguments, "find": allArguments,
+	"gc": allArguments, "ln": allArguments, "locks": allArguments, "ls": allArguments, "mkdir": allArguments,
+	"mv": allArguments, "rewrite": allArguments, "rm": allArguments, "scrub": allArguments,
+	"snapshots": allArguments, "stat": allArguments, "undelete": allArguments, "explain": allArguments,
+
+	"chmod": afterFirstArgument, "chown": afterFirstArgument, "store restore": afterFirstArgument,
+	"put": func(a []string) []string { return a[len(a)-1:] },
+	"get": func(a []string) []string { return a[:len(a)-1] },
+
+	"policy get": firstArgument, "policy set": firstArgument, "store copy": firstArgument,
+	"mirror follow": firstArgument, "mirror promote": firstArgument, "mirror run": firstArgument,
+	"mirror verify": firstArgument, "volume make": firstArgument, "volume remove": firstArgument,
+	"volume separate": firstArgument, "snapshot diff": firstArgument, "snapshot hold": firstArgument,
+	"snapshot list": firstArgument, "snapshot make": firstArgument, "snapshot remove": firstArgument,
+	"snapshot restore": firstArgument, "snapshot schedule": firstArgument,
+}
+
+// pathFlags has the flag of a command whose value is a path in the cluster. It is a targetFlag.
+var pathFlags = map[string]string{"find": "newer", "key make": "volume", "snapshot restore": "to"}
+
+func allArguments(a []string) []string       { return a }
+func firstArgument(a []string) []string      { return a[:min(len(a), 1)] }
+func afterFirstArgument(a []string) []string { return a[1:] }
+
+// commandName returns the words of a command after "eggs".
+func commandName(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.CommandPath(), "eggs ") }
+
+// pathsOf returns the arguments and flags of a command line that are paths in the cluster.
+func pathsOf(cmd *cobra.Command, a []string) (paths []*string) {
+	name := commandName(cmd)
+	isSet := func(flag string) bool { on, _ := cmd.Flags().GetBool(flag); return on }
+	choose := pathArguments[name]
+	switch name {
+	case "ln":
+		if isSet("symbolic") { // the target is only text
+			choose = afterFirstArgument
+		}
+	case "store restore":
+		if isSet("local") {
+			choose = nil
+		}
+	case "explain":
+		if _, isID := parseFileID(a[0]); isID {
+			choose = nil
+		}
+	}
+	if choose != nil {
+		a = choose(a)
+		for i := range a {
+			paths = append(paths, &a[i])
+		}
+	}
+	if flag := cmd.Flags().Lookup(pathFlags[name]); flag != nil && flag.Changed {
+		paths = append(paths, (*string)(flag.Value.(*targetFlag)))
+	}
+	return paths
+}
