@@ -65,6 +65,7 @@ func featuresDuringUpgrade(t *testing.T, r release) {
 	}
 	waitProtocol(t, u.source, int(wire.MaxVersion))
 	u.checkLastLink(outside.Dir)
+	u.sh("cd " + outside.Dir + useHome)
 	upgradeNode(t, u.replica, u.replica.Node(0))
 	waitProtocol(t, u.replica, int(wire.MaxVersion))
 	u.step("the replica is new")
@@ -74,6 +75,11 @@ func featuresDuringUpgrade(t *testing.T, r release) {
 	u.stopMirror()
 	u.finish()
 }
+
+// useHome has the release's mount and commands work in a home that stays in one shard.
+const useHome = `; $neweggs mkdir /home; $neweggs policy set /home shards=per-subdirectory; $neweggs mkdir -p /home/a/pkgs
+	echo text >home/a/pkgs/f; cp -al home/a/pkgs home/a/env; rm -r home/a/pkgs; $oldeggs policy set /home snapshot=9d
+	test "$($neweggs cat /home/a/env/f)" = text; $neweggs policy get /home | grep per-subdirectory`
 
 // storeLastLink leaves a file with one link. Before protocol 18 it counts with 0 bytes, and keeps files=write-once.
 const storeLastLink = `/outside; $oldeggs policy set /outside files=write-once

@@ -16,9 +16,6 @@ const smallDir = 128
 
 // browse answers with a name of a directory, or lists it, and leases it to whoever asks.
 func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
-	if g != nil && postponerOf(a.r, eggs.InodeID(v.Dir), v.Client) != nil {
-		g = nil // the delegate creates files without recalling it
-	}
 	dir, d, err := a.dir(v.GetDir())
 	if err != nil {
 		return err
@@ -28,6 +25,9 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 		out.OthersWrite = g.client != v.GetClient()
 		return !out.OthersWrite
 	})
+	if g != nil && out.OthersWrite && postponerOf(a.r, dir, v.Client) != nil {
+		g = nil // the delegate creates files without recalling it
+	}
 	refused := g == nil && v.GetHolder() != 0 // without its lease the client cannot keep the other names
 	if small := !refused && d.Entries <= smallDir; small || v.GetName() == "" {
 		list := &wire.ReadDir{Dir: v.GetDir(), After: v.GetAfter(), Limit: v.GetLimit(), Attrs: true}
