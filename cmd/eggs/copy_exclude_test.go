@@ -41,6 +41,9 @@ func TestExcludeAsRsync(t *testing.T) {
 		"*.o", "build", "build/", "/build", "/src/build", "sub/build", "sub/*", "[!a].o .git", "deep/", "src",
 	} {
 		for _, from := range []string{"/src", "/src/."} {
+			if patterns == "/build" && from == "/src" { // see TestExcludeGuards
+				continue
+			}
 			s, flags := newCommandScript(t), "-r --delete --exclude "+strings.ReplaceAll(patterns, " ", " --exclude ")
 			src, want := localTree(t, source), localTree(t, before)
 			if out, err := exec.Command("rsync", strings.Fields(flags+" "+src+from+" "+want)...).CombinedOutput(); err != nil {
@@ -71,6 +74,7 @@ func TestExcludeGuards(t *testing.T) {
 	s.run(exitOK, "put -r --verify --exclude .snapshot "+share+" /share", "has left out 2 names")
 	s.run(exitFailure, "put -r --delete --exclude .snapshot "+localTree(t, ".snapshot/f")+"/. /share", "is empty")
 	s.run(exitOK, "stat /share/f")
+	s.run(exitFailure, "put -r --delete --exclude /f "+share+" /share", "matches nothing")
 	s.run(exitUsage, "put --exclude x "+share+"/f /f", "needs -r")
 	for _, pattern := range []string{"/", "a/**", "[[:digit:]]", "./a", "a//b", "[a"} {
 		s.run(exitUsage, "cp -r /share /new --exclude "+pattern, "--exclude")

@@ -120,6 +120,11 @@ A relative path is a path on a mount of that cluster.
 		SilenceErrors: true,
 		Version:       eggs.BuildVersion,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("json") && !o.json() {
+				if err := refuseFlags(cmd, "with --json", "output"); err != nil {
+					return err
+				}
+			}
 			if o.command = topLevel(cmd); !usesSettings(o.command) {
 				return nil
 			}

@@ -20,7 +20,8 @@ const maxHints = 10
 // mountHints are about absolute paths that are missing in the cluster, and lie on a local mount.
 type mountHints struct {
 	lines      []string
-	suspicious bool // they are also printed if the command succeeds
+	suspicious bool  // they are also printed if the command succeeds
+	refusal    error // of a path that may have existed. It explains why the command does not find that
 }
 
 // hintedError is an error with lines to print after it.
@@ -39,7 +40,7 @@ func (r *resolver) examine(ctx context.Context, p string, hints *mountHints) err
 		return errors.Is(err, eggs.NotExist)
 	}
 	at, _ := r.table.Locate(p)
-	if len(hints.lines) == maxHints || !missing(p) {
+	if !missing(p) {
 		return nil
 	}
 	hint := r.hint(ctx, p, at)
@@ -55,12 +56,20 @@ func (r *resolver) examine(ctx context.Context, p string, hints *mountHints) err
 		}
 		hints.suspicious = true
 	}
-	hints.lines = append(hints.lines, hint)
+	if len(hints.lines) < maxHints {
+		hints.lines = append(hints.lines, hint)
+	}
 	return nil
 }
 
 // withMountHints adds the hints to the result of a command.
 func (o *options) withMountHints(err error) error {
+	if o.mounted.refusal != nil && exitCode(err) == exitNotFound {
+		return o.mounted.refusal
+	}
+	if refusal, ok := o.mounted.refusal.(hintedError); ok {
+		o.mounted.lines, o.mounted.suspicious = append(o.mounted.lines, refusal.hints[0]), true
+	}
 	if err != nil && len(o.mounted.lines) > 0 {
 		return hintedError{err, o.mounted.lines}
 	}

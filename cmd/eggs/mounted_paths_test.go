@@ -45,6 +45,15 @@ func TestPathOnMount(t *testing.T) {
 	s.run(exitNotFound, "cat "+dir+"/f", "it is /home/f")
 	noHint("mkdir " + dir + "/e")
 	noHint("cat " + dir + "/e")
+
+	// A tree that has the path of a mount can be restored.
+	s.run(exitOK, "put local "+dir+"/e/f")
+	s.run(exitOK, "snapshot make / before")
+	s.run(exitOK, "rm -r "+dir)
+	s.run(exitOK, "ls --at before "+dir+"/e", "f")
+	s.run(exitNotFound, "snapshot restore /home a --to "+dir+"/e/x", "not a path in the cluster")
+	s.run(exitOK, "undelete -r "+dir+"/e")
+	s.run(exitOK, "stat "+dir+"/e/f")
 }
 
 // TestMountHint: the mount and the command may differ in cluster and in the root of their keys.

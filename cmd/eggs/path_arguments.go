@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -34,6 +35,25 @@ func afterFirstArgument(a []string) []string { return a[1:] }
 
 // commandName returns the words of a command after "eggs".
 func commandName(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.CommandPath(), "eggs ") }
+
+// takesSymlink reports whether a command works on the symlink that a path names, and not on its target.
+func takesSymlink(cmd *cobra.Command, isFirst bool) bool {
+	name := commandName(cmd)
+	return slices.Contains([]string{"rm", "stat", "undelete", "snapshots"}, name) || name == "mv" && isFirst
+}
+
+// takesRemoved reports whether a command's path may be one that is gone, and that it does not create.
+func takesRemoved(cmd *cobra.Command, isLast bool) bool {
+	switch commandName(cmd) {
+	case "undelete", "snapshots", "gc", "snapshot diff", "snapshot hold", "snapshot list", "snapshot remove":
+		return true
+	case "snapshot restore":
+		return !isLast || !cmd.Flags().Changed("to")
+	case "cp":
+		return !isLast && cmd.Flags().Changed("at")
+	}
+	return cmd.Flags().Changed("at")
+}
 
 // pathsOf returns the arguments and flags of a command line that are paths in the cluster.
 func pathsOf(cmd *cobra.Command, a []string) (paths []*string) {

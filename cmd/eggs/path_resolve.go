@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -44,7 +46,7 @@ func (o *options) runResolved(cmd *cobra.Command, a []string, inCluster runFunc)
 			return err
 		}
 	}
-	if err := o.resolve(cmd.Context(), paths); err != nil {
+	if err := o.resolve(cmd, paths); err != nil {
 		return err
 	}
 	return inCluster(cmd, a)
@@ -55,12 +57,12 @@ func isRelative(p string) bool { return p != "" && p != "-" && !path.IsAbs(p) }
 
 // resolve replaces the relative paths on mounts, and refuses the absolute ones that are meant as paths on a mount. It
 // connects only if there are some. The command refuses the remaining relative paths.
-func (o *options) resolve(ctx context.Context, paths []*string) error {
-	if len(paths) == 0 {
+func (o *options) resolve(cmd *cobra.Command, all []*string) error {
+	if len(all) == 0 {
 		return nil
 	}
-	table := mountpath.Read(mountTable)
-	paths = slices.DeleteFunc(paths, func(p *string) bool {
+	ctx, table := cmd.Context(), mountpath.Read(mountTable)
+	paths := slices.DeleteFunc(slices.Clone(all), func(p *string) bool {
 		if isRelative(*p) {
 			return !keyless.OnMount(table, nearestDirectory(*p).path)
 		}
@@ -71,7 +73,9 @@ func (o *options) resolve(ctx context.Context, paths []*string) error {
 		return nil
 	}
 	c, err := o.open(ctx)
-	if err != nil {
+	if err != nil && commandName(cmd) == "mirror run" && path.IsAbs(*paths[0]) { // it waits for the cluster itself
+		return nil
+	} else if err != nil {
 		return err
 	}
 	defer c.Close()
@@ -79,9 +83,9 @@ func (o *options) resolve(ctx context.Context, paths []*string) error {
 	r.own = nodeaddr.ClusterOf(c.Routes(), strings.Split(o.cluster, ","))
 	for _, p := range paths {
 		if isRelative(*p) {
-			*p, err = r.translate(ctx, *p)
-		} else {
-			err = r.examine(ctx, *p, &o.mounted)
+			*p, err = r.translate(ctx, *p, takesSymlink(cmd, p == all[0]))
+		} else if err = r.examine(ctx, *p, &o.mounted); err != nil && takesRemoved(cmd, p == all[len(all)-1]) {
+			o.mounted.refusal, err = err, nil
 		}
 		if err != nil {
 			return err
@@ -123,10 +127,27 @@ func nearestDirectory(p string) localDirectory {
 	return localDirectory{dir, rest, st.Ino}
 }
 
+// checkRest refuses what the cluster would read in another way than the kernel. It would follow a symlink from its own
+// root, and has another name for a mount point.
+func (r *resolver) checkRest(p string, dir localDirectory, takesSymlink bool) error {
+	name, _, goesOn := strings.Cut(strings.TrimPrefix(dir.rest, "/"), "/")
+	if name == "" {
+		if at, _, _ := keyless.Locate(r.table, dir.path); at.Below == "/" {
+			return fmt.Errorf("%s: a mount point: for what is in it, add /. to the path", quoted(p))
+		}
+	} else if _, err := os.Readlink(dir.path + "/" + name); err == nil && (goesOn || !takesSymlink) {
+		return fmt.Errorf("%s: a symlink: name its target, or add /. to the link if that is a directory", quoted(p))
+	}
+	return nil
+}
+
 // translate returns the path in the cluster of a relative path on a mount. It goes by the inode of the directory, since
 // the kernel's name for that may be outdated.
-func (r *resolver) translate(ctx context.Context, p string) (string, error) {
+func (r *resolver) translate(ctx context.Context, p string, takesSymlink bool) (string, error) {
 	dir := nearestDirectory(p)
+	if err := r.checkRest(p, dir, takesSymlink); err != nil {
+		return "", usageError{err}
+	}
 	base, known := r.dirs[dir.path]
 	if !known {
 		at, _, ok := keyless.Locate(r.table, dir.path)

@@ -176,8 +176,13 @@ func TestRelativePathsFollowKernel(t *testing.T) {
 	t.Chdir(mount + "/cwd")
 	require.NoError(t, os.Symlink(mount+"/a/b", "link"))
 	s.run(exitOK, "cat link/../f", "of a")
-	s.run(exitOK, "rm link")
-	s.run(exitOK, "stat /home/a/b")
+	require.NoError(t, os.Symlink("../../outside", "up"))
+	for _, line := range []string{"rm -r link/", "mv ../a/f link", "cp -r --delete ../a/. up/", "policy set up quota=1GiB"} {
+		s.run(exitUsage, line, "a symlink")
+	}
+	s.run(exitOK, "cp ../a/f link/.")
+	s.run(exitOK, "rm link up")
+	s.run(exitOK, "stat /home/a/b/f")
 	s.run(exitOK, "find", "find searches /", "/outside")
 	s.run(exitUsage, "rm -r .")
 	s.run(exitUsage, "rm -r ../a/b/../")
@@ -201,6 +206,10 @@ func TestRelativePathsFollowKernel(t *testing.T) {
 	require.NoError(t, os.Symlink(mount+"/a", "link"))
 	s.run(exitUsage, "rm -r link")
 	s.run(exitOK, "cat link/f", "of a")
+
+	t.Chdir(filepath.Dir(mount))
+	s.run(exitUsage, "get -r --delete "+filepath.Base(mount)+" "+local, "a mount point")
+	s.run(exitOK, "ls "+filepath.Base(mount)+"/.")
 
 	t.Chdir(s.mount(fuse.Config{ReadOnly: true}))
 	s.run(exitUsage, "rm a/f", "read-only", "it is /home/a/f")

@@ -184,7 +184,7 @@ func (o *options) setPolicy(
 	}
 	budget, oldBudget := int64(tags.GetHistory().GetMaxBytes()), int64(dir.Policies.GetHistory().GetMaxBytes())
 	losses := policyLosses(p, was, is)
-	if isEmpty := dir.Usage == (eggs.Usage{}) && dir.Retained == 0; !isEmpty {
+	if budget != 0 && !hasNoVersions(ctx, c, dir) {
 		losses = append(losses, budgetLosses(p, oldBudget, budget, dir.Retained)...)
 	}
 	err = o.unprotect(ctx, losses, func() error { return c.SetPolicy(ctx, dir.ID, tags, clear) })

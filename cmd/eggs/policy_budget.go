@@ -55,3 +55,9 @@ func (o *options) warnOfBudgets(
 		}
 	}
 }
+
+// hasNoVersions reports whether a directory has neither entries nor old versions. Attr.Retained lags behind a removal.
+func hasNoVersions(ctx context.Context, c *client.Client, dir *client.Attr) bool {
+	found := func([]client.Version) error { return eggs.Exist }
+	return dir.Usage == eggs.Usage{} && dir.Retained == 0 && c.Past(ctx, dir.ID, found) == nil
+}

@@ -42,3 +42,15 @@ func TestRestoreKeepsHomesTogether(t *testing.T) {
 		}
 	}
 }
+
+// TestBudgetOfEmptyDirectory: its question swallowed the next lines of the installation guide.
+func TestBudgetOfEmptyDirectory(t *testing.T) {
+	s := newCommandScript(t)
+	s.run(exitOK, "mkdir -p /new /emptied/d")
+	write(t, s.c, s.attr("/emptied/d").ID, "f", "text")
+	s.run(exitOK, "rm -r /emptied/d")
+	s.run(exitOK, "policy set /emptied history=1GiB", "the budget for old versions becomes")
+	if _, out := runCommand(t, append([]string{"policy", "set", "/new", "history=1GiB"}, s.flags...)); out != "" {
+		t.Errorf("it reports a loss: %s", out)
+	}
+}

@@ -140,7 +140,7 @@ func TestSnapshotRestoreElsewhere(t *testing.T) {
 	s.run(exitFailure, "snapshot restore --to /t /t/text s", "/t/text: exists already")
 	s.run(exitFailure, "snapshot restore --to /t/text /t s", "/t/text: not a directory")
 	s.run(exitNotFound, "snapshot restore --to /no/copy /t s", "/no: does not exist")
-	s.run(exitUsage, "snapshot restore --to= /t s", "an empty path")
+	s.run(exitUsage, "snapshot restore --to= /t s", "must not be empty")
 	s.output("cat /t/text /t/copy/text /t/copy/f", "newoldold")
 	s.expectSnapshots(1)
 }

@@ -29,7 +29,7 @@ func TestVolumeCommands(t *testing.T) {
 	s.run(exitFailure, "volume make /t/ann/x", "/t/ann/x: invalid: a volume cannot be inside another volume")
 	s.run(exitNotFound, makeKey+" /t/no", "/t/no: does not exist: there is no such volume")
 	s.run(exitFailure, makeKey+" /t", "/t: invalid: it is not the root of a volume")
-	s.run(exitUsage, makeKey+"=", "an empty path")
+	s.run(exitUsage, makeKey+"=", "must not be empty")
 	s.run(exitOK, makeKey+" /t/ann")
 	s.run(exitOK, "key list", "valid /t/ann")
 	s.run(exitOK, "policy set /t/ann stored=3MiB")

@@ -84,6 +84,9 @@ func (t *copier) run(
 	var plans []plan
 	for _, source := range sources {
 		p, err := resolve(source)
+		if err == nil && len(sources) == 1 {
+			err = t.checkAnchors(p(s))
+		}
 		if err == nil && t.Delete {
 			err = t.deleteSurplus(ctx, p(s))
 		}

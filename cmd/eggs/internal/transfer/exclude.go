@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -18,6 +19,8 @@ func (x *Excludes) Add(pattern string) error {
 		return errors.New("the pattern has no name")
 	case strings.Contains(pattern, "**") || strings.Contains(pattern, "[:"):
 		return errors.New("** and character classes are not supported: a pattern matches at any depth anyway")
+	case strings.HasPrefix(pattern, "- ") || strings.HasPrefix(pattern, "+ "):
+		return errors.New("filter rules are not supported: give only the pattern")
 	case slices.ContainsFunc(namesOf(pattern), isNoName):
 		return errors.New(`no path has "." or "..", or an empty name: begin with / for the top of the copy`)
 	}
@@ -63,6 +66,18 @@ func (t *copier) pathIn(d *copiedDir, name string) string {
 		return name
 	}
 	return ""
+}
+
+// checkAnchors refuses a pattern with a leading slash that can't match, since the only source is copied under its name.
+func (t *copier) checkAnchors(j job) error {
+	top := t.pathIn(nil, j.name)
+	for _, pattern := range t.Exclude {
+		if top != "" && pattern[0] == '/' && !matchName(namesOf(pattern)[0], top) {
+			return fmt.Errorf("--exclude %s matches nothing, since all paths of this copy begin with %s: "+
+				"write that in front, or add /. to the source", quote(pattern), quote("/"+top))
+		}
+	}
+	return nil
 }
 
 func (t *copier) isExcluded(d *copiedDir, name string, isDir bool) bool {
