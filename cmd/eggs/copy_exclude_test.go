@@ -75,6 +75,7 @@ func TestExcludeGuards(t *testing.T) {
 	s.run(exitFailure, "put -r --delete --exclude .snapshot "+localTree(t, ".snapshot/f")+"/. /share", "is empty")
 	s.run(exitOK, "stat /share/f")
 	s.run(exitFailure, "put -r --delete --exclude /f "+share+" /share", "matches nothing")
+	s.run(exitFailure, "cp -r --exclude /share/d /share /new", "leave that out")
 	s.run(exitUsage, "put --exclude x "+share+"/f /f", "needs -r")
 	for _, pattern := range []string{"/", "a/**", "[[:digit:]]", "./a", "a//b", "[a"} {
 		s.run(exitUsage, "cp -r /share /new --exclude "+pattern, "--exclude")

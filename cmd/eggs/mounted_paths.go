@@ -32,8 +32,8 @@ type hintedError struct {
 
 func (e hintedError) Unwrap() error { return e.error }
 
-// examine adds a hint for such a path. It refuses one of which not even the mount point exists in the cluster, if the
-// mount is of this cluster. Another missing path may be one to create.
+// examine adds a hint for such a path. It refuses one whose parent and mount point are missing too, if the mount is of
+// this cluster. Another missing path may be one to create.
 func (r *resolver) examine(ctx context.Context, p string, hints *mountHints) error {
 	missing := func(p string) bool {
 		_, err := r.c.Walk(ctx, p)
@@ -47,8 +47,8 @@ func (r *resolver) examine(ctx context.Context, p string, hints *mountHints) err
 	if hint == "" {
 		return nil
 	}
-	if missing(at.Mountpoint) && missing(path.Dir(path.Clean(p))) {
-		if r.own.Includes(strings.Split(at.Addresses, ",")) {
+	if missing(at.Mountpoint) {
+		if missing(path.Dir(path.Clean(p))) && r.own.Includes(strings.Split(at.Addresses, ",")) {
 			way := fmt.Sprintf("if you mean that path in the cluster, first run: eggs mkdir -p %s && eggs mkdir %s",
 				display.ShellWord(path.Dir(at.Mountpoint)), display.ShellWord(at.Mountpoint))
 			refusal := plainError{quoted(p) + ": not a path in the cluster", eggs.NotExist}

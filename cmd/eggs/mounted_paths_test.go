@@ -42,6 +42,8 @@ func TestPathOnMount(t *testing.T) {
 	for line := range strings.SplitSeq(way, " && ") {
 		s.run(exitOK, strings.TrimPrefix(line, "eggs "))
 	}
+	s.run(exitOK, "rm -r "+dir)
+	s.run(exitOK, "mkdir "+dir, "note:", "it is /home")
 	s.run(exitNotFound, "cat "+dir+"/f", "it is /home/f")
 	noHint("mkdir " + dir + "/e")
 	noHint("cat " + dir + "/e")

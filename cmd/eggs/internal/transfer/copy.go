@@ -85,7 +85,7 @@ func (t *copier) run(
 	for _, source := range sources {
 		p, err := resolve(source)
 		if err == nil && len(sources) == 1 {
-			err = t.checkAnchors(p(s))
+			err = t.checkAnchors(source, p(s))
 		}
 		if err == nil && t.Delete {
 			err = t.deleteSurplus(ctx, p(s))

@@ -68,13 +68,18 @@ func (t *copier) pathIn(d *copiedDir, name string) string {
 	return ""
 }
 
-// checkAnchors refuses a pattern with a leading slash that can't match, since the only source is copied under its name.
-func (t *copier) checkAnchors(j job) error {
+// checkAnchors refuses a pattern with a leading slash that misjudges whether the only source is copied under its name.
+func (t *copier) checkAnchors(source string, j job) error {
 	top := t.pathIn(nil, j.name)
 	for _, pattern := range t.Exclude {
-		if top != "" && pattern[0] == '/' && !matchName(namesOf(pattern)[0], top) {
+		switch names := namesOf(pattern); {
+		case pattern[0] != '/':
+		case top != "" && !matchName(names[0], top):
 			return fmt.Errorf("--exclude %s matches nothing, since all paths of this copy begin with %s: "+
 				"write that in front, or add /. to the source", quote(pattern), quote("/"+top))
+		case top == "" && !OnlyContent(source) && names[0] == path.Base(source):
+			return fmt.Errorf("--exclude %s: the paths of a copy to a new name don't begin with the source's name: "+
+				"leave that out, or add /. to the source", quote(pattern))
 		}
 	}
 	return nil
