@@ -96,7 +96,7 @@ func (c *Client) ReadDirFiles(ctx context.Context, dir eggs.InodeID, after uint6
 	if err != nil {
 		return nil, 0, false, fail("ReadDir", dir, "", err)
 	}
-	if c.leased != nil && after == 0 {
+	if c.leased != nil && after < eggs.FirstNameHash {
 		c.leased.holder.Load().noteListed(dir, page.owner)
 	}
 	ctx, cancel := context.WithTimeout(ctx, foreignAttrWait)

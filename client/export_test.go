@@ -65,7 +65,7 @@ func SetMaxHomeEntries(t *testing.T, n int64) {
 // LeasedDirs counts the leased directories of a tree that has no gap in its leases.
 func (c *Client) LeasedDirs(top eggs.InodeID) (n int) {
 	h := c.leased.holder.Load()
-	if len(h.uncached([]eggs.InodeID{top}, 0)) > 0 {
+	if len(h.uncached([]eggs.InodeID{top})) > 0 {
 		return 0
 	}
 	list, _, _, _ := cacheOf(h).List(uint64(top), 0, walkNames)

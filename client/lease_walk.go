@@ -32,8 +32,9 @@ const (
 // treeWalk detects programs that list a directory and then its subdirectories, as find, du and rsync do.
 type treeWalk struct {
 	dirs   lru.Cache[eggs.InodeID, walkedDir]
-	last   time.Time // of the last listing
-	begun  bool      // a directory was listed after its parent, since the last gap
+	last   time.Time    // of the last listing
+	at     eggs.InodeID // its directory
+	begun  bool         // a directory was listed after its parent, since the last gap
 	window float64
 }
 
@@ -65,7 +66,7 @@ func (h *holder) noteListed(dir, parent eggs.InodeID) {
 	default:
 		w.window = min(w.window+growthOther, maxWindow)
 	}
-	w.last = time.Now()
+	w.last, w.at = time.Now(), dir
 	w.dirs.Add(dir, walkedDir{parent, true})
 }
 
@@ -87,9 +88,9 @@ func (h *holder) takeWindow(dir eggs.InodeID) (window int, path []eggs.InodeID) 
 	return window, path
 }
 
-// leaseAhead leases a missed subdirectory of dir, if a walk has come there. With it, it leases what that walk is likely
-// to enter next: the other subdirectories and their trees, and then those further up.
-func (h *holder) leaseAhead(ctx context.Context, dir, missed eggs.InodeID) (isWalk bool) {
+// leaseAhead leases missed subdirectories of dir, if a walk has come there. With them, it leases what that walk is
+// likely to enter next: the other subdirectories and their trees, and then those further up.
+func (h *holder) leaseAhead(ctx context.Context, dir eggs.InodeID, first ...eggs.InodeID) (isWalk bool) {
 	window, path := h.takeWindow(dir)
 	if window == 0 || !h.c.leasesDirs() {
 		return false
@@ -98,13 +99,12 @@ func (h *holder) leaseAhead(ctx context.Context, dir, missed eggs.InodeID) (isWa
 	ctx, cancel := context.WithTimeout(ctx, foreignAttrWait) // the walk may never need a shard that is slow
 	defer cancel()
 	a := &ahead{h: h, dirs: window, names: walkNames}
-	first := []eggs.InodeID{missed}
 	for _, dir := range path {
 		if a.isSpent(ctx) {
 			break
 		}
 		list, _, _, _ := cacheOf(h).List(uint64(dir), 0, walkNames)
-		a.leaseTrees(ctx, append(first, h.uncached(subdirsOf(list), missed)...))
+		a.leaseTrees(ctx, append(slices.Clip(first), h.unlisted(subdirsOf(list), first)...))
 		first = nil
 	}
 	h.mu.Lock()
@@ -130,11 +130,37 @@ func subdirsOf(list []lease.Entry[Attr]) (dirs []eggs.InodeID) {
 	return dirs
 }
 
-// uncached returns those of some directories that are not leased, apart from one.
-func (h *holder) uncached(dirs []eggs.InodeID, except eggs.InodeID) []eggs.InodeID {
+// unlisted returns those of some directories that the walk has not entered, apart from a few.
+func (h *holder) unlisted(dirs, except []eggs.InodeID) []eggs.InodeID {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.DeleteFunc(dirs, func(id eggs.InodeID) bool {
+		d, _ := h.walk.dirs.Peek(id)
+		return d.listed || slices.Contains(except, id)
+	})
+}
+
+// leaseSubdirs leases directories whose attributes are asked for together, as those of the last listing are.
+func (h *holder) leaseSubdirs(ctx context.Context, dirs []eggs.InodeID) {
+	if dirs = h.uncached(dirs); len(dirs) == 0 {
+		return
+	}
+	h.mu.Lock()
+	at := h.walk.at
+	h.mu.Unlock()
+	h.leaseAhead(ctx, at, dirs...)
+	if dirs = h.uncached(dirs); len(dirs) > 1 {
+		ctx, cancel := context.WithTimeout(ctx, foreignAttrWait) // the caller asks for each again
+		defer cancel()
+		h.leaseDirs(ctx, dirs)
+	}
+}
+
+// uncached returns those of some directories that are not leased.
+func (h *holder) uncached(dirs []eggs.InodeID) []eggs.InodeID {
 	return slices.DeleteFunc(slices.Clone(dirs), func(id eggs.InodeID) bool {
 		_, state, _ := cacheOf(h).Attr(uint64(id))
-		return state != lease.Miss || id == except
+		return state != lease.Miss
 	})
 }
 
@@ -149,15 +175,15 @@ func (a *ahead) isSpent(ctx context.Context) bool {
 	return a.dirs <= 0 || a.names <= 0 || ctx.Err() != nil
 }
 
-// leaseTrees leases directories, their hard links and their subdirectories, level by level.
+// leaseTrees leases directories, their far entries and their subdirectories, level by level.
 func (a *ahead) leaseTrees(ctx context.Context, level []eggs.InodeID) {
 	for len(level) > 0 && !a.isSpent(ctx) {
 		some := level[:min(len(level), a.dirs, maxLeaseBatch)]
 		level = level[len(some):]
-		missing := a.h.uncached(some, 0)
+		missing := a.h.uncached(some)
 		a.h.leaseDirs(ctx, missing)
 		a.dirs, a.leased = a.dirs-len(missing), append(a.leased, missing...)
-		var links []Entry
+		var far []Entry
 		for _, dir := range some {
 			if a.names <= 0 {
 				break
@@ -165,12 +191,12 @@ func (a *ahead) leaseTrees(ctx context.Context, level []eggs.InodeID) {
 			list, _, _, _ := cacheOf(a.h).List(uint64(dir), 0, a.names)
 			a.names, level = a.names-len(list), append(level, subdirsOf(list)...)
 			for _, e := range list {
-				if e.Anchor != 0 {
-					links = append(links, entryFrom(e))
+				if e.Attr == nil && !eggs.InodeID(e.Target).IsDir() {
+					far = append(far, entryFrom(e))
 				}
 			}
 		}
-		_ = a.h.fillFar(ctx, links)
+		_ = a.h.fillFar(ctx, far)
 	}
 }
 

@@ -27,7 +27,7 @@ func makeLevels(t *testing.T, c *client.Client, top eggs.InodeID, widths ...int)
 
 // listAsMount reads a directory as a mount does.
 func listAsMount(t *testing.T, c *client.Client, dir eggs.InodeID) []client.Entry {
-	entries, _, end, err := c.ReadDirFiles(bg, dir, 0, 1000)
+	entries, _, end, err := c.ReadDirFiles(bg, dir, eggs.FirstNameHash-1, 1000)
 	if err != nil || !end {
 		t.Fatal(end, err)
 	}

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -172,15 +171,13 @@ func (l *leased) statMany(ctx context.Context, ids []eggs.InodeID) ([]Attr, erro
 			rest, restIDs = append(rest, i), append(restIDs, id)
 		}
 	}
-	if len(dirs) > 1 {
-		var missing []eggs.InodeID
-		for _, i := range dirs {
-			missing = append(missing, ids[i])
+	var subdirs []eggs.InodeID
+	for _, i := range dirs {
+		if !ids[i].IsAnchor() {
+			subdirs = append(subdirs, ids[i])
 		}
-		brief, cancel := context.WithTimeout(ctx, foreignAttrWait) // each is asked for again below
-		h.leaseDirs(brief, h.uncached(slices.DeleteFunc(missing, eggs.InodeID.IsAnchor), 0))
-		cancel()
 	}
+	h.leaseSubdirs(ctx, subdirs)
 	g, groupCtx := errgroup.WithContext(ctx)
 	for _, i := range dirs {
 		g.Go(func() (err error) {

@@ -88,11 +88,11 @@ func browsesOf(q *wire.ShardQuery) (all []*wire.Browse, err error) {
 	return all, nil
 }
 
-// withoutExclusive removes the directories with an exclusive lease from a query that leases ahead. Their holders would
+// withoutExclusive removes the directories that are being written from a query that leases ahead. Their holders would
 // have to commit what write-behind has pending, for a walk that may never come there.
 func (s *Shard) withoutExclusive(q *wire.ShardQuery) {
 	if v, t := q.GetStat(), s.leases.Load(); v.GetAhead() && t != nil && len(v.Ids) <= lease.MaxBatch {
-		v.Ids = slices.DeleteFunc(slices.Clone(v.Ids), t.Exclusive)
+		v.Ids = slices.DeleteFunc(slices.Clone(v.Ids), t.IsWritten)
 	}
 }
 

@@ -198,6 +198,9 @@ func tasks(s *source, dir string) []task {
 	return all
 }
 
+// afterUnmount lets the leases of the previous mount expire. A cold task would otherwise measure mostly that wait.
+const afterUnmount = time.Second / 2
+
 // jobs is one trial of each task, in its turn. What only reads is then measured again, when the caches are warm.
 func (e *env) jobs(ctx context.Context, part string, r *running) error {
 	src, err := e.source(ctx)
@@ -221,6 +224,7 @@ func (e *env) jobs(ctx context.Context, part string, r *running) error {
 			if err := s.renew(); err != nil {
 				return err
 			}
+			sleep(ctx, afterUnmount)
 		}
 		t = tasks(src, dir())[i] // a new mount has another path
 		e.task(ctx, part, s.system, t)

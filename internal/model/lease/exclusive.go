@@ -125,6 +125,14 @@ func (t *Table) Exclusives(except uint64) (dirs []uint64) {
 	return dirs
 }
 
+// IsWritten reports whether a client that is not idle has an exclusive lease on a directory.
+func (t *Table) IsWritten(dir uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x := t.inodes[dir]
+	return x != nil && x.exclusive != nil && !x.exclusive.gone && time.Since(x.exclusive.lastSeen) < Lapse
+}
+
 // Exclusive reports whether a client has an exclusive lease on a directory. Then its attributes may be returned only
 // after Read. It must be called after the state was read.
 func (t *Table) Exclusive(dir uint64) bool {

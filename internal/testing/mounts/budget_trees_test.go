@@ -102,7 +102,7 @@ func (b budget) trees() {
 	b.mount(1, true)
 	const renewals = 3 // one for each node, after a pause
 	for _, top := range []string{"/links", "/moved"} {
-		b.walkTree("cold du of "+top, top, 100, doStat)
+		b.walkTree("cold du of "+top, top, 50, doStat)
 		b.walkTree("warm du of "+top, top, renewals, doStat)
 	}
 	b.walkTree("cold cp -a", "/plain", 60, func(p *process, name string) { p.get(name) })
