@@ -113,9 +113,8 @@ func peerTargets() (all []Target) {
 	}
 	juice("≥", 1, "mount", "juicefs", "1k.16.create", "1k.16.unlink", "fsync.1.put", "fsync.8.put", "large.1.write",
 		"writers.write")
-	// A hard link can span shards here, and is one transaction in Redis.
-	juice("≤", 1/0.35, "mount", "juicefs", "jobs.link")
-	juice("≤", 1/0.6, "mount", "juicefs", "jobs.lslinks")
+	juice("≤", 1, "mount", "juicefs", "jobs.link", "jobs.ls")
+	juice("≤", 1/0.9, "mount", "juicefs", "jobs.lslinks")
 	for _, row := range []string{"110k.1.get", "110k.8.get", "stream.read", "large.1.read"} {
 		all = append(all, Target{
 			Key: "mount." + row, Op: "≥", Times: 1, Of: "seaweedfs." + row, Or: "juicefs." + row, Higher: true,
