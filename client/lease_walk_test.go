@@ -25,8 +25,10 @@ func makeLevels(t *testing.T, c *client.Client, top eggs.InodeID, widths ...int)
 	return leaves
 }
 
-// listAsMount reads a directory as a mount does.
+// listAsMount reads a directory as a mount does, whose kernel has first asked for its attributes.
 func listAsMount(t *testing.T, c *client.Client, dir eggs.InodeID) []client.Entry {
+	_, err := c.Stat(bg, dir)
+	must(t, err)
 	entries, _, end, err := c.ReadDirFiles(bg, dir, eggs.FirstNameHash-1, 1000)
 	if err != nil || !end {
 		t.Fatal(end, err)
