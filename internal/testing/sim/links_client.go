@@ -322,6 +322,19 @@ func (c *actor) checkLink(n *linkName) {
 	}
 }
 
+// hasSeveralVersions reports whether an overwrite of a file has begun. Only then can a version of it be collected.
+func (w *World) hasSeveralVersions(f *linkedFile) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	n := 0
+	for _, v := range w.links.versions {
+		if v.file == f {
+			n++
+		}
+	}
+	return n > 1
+}
+
 // checkPastLink checks that a snapshot shows a version of the file in place of a link, unless that is collected (57).
 func (c *actor) checkPastLink(n *linkName, at eggs.Time) {
 	answer, err := c.Query(c.w.ctx, &wire.ShardQuery{Shard: uint32(n.dir.Shard()), Query: &wire.ShardQuery_Lookup{
@@ -329,6 +342,9 @@ func (c *actor) checkPastLink(n *linkName, at eggs.Time) {
 	}})
 	e := answer.GetLookup()
 	if c.failed("lookup of a past time", err) || e.GetTime() != int64(at) { // the edge is collected
+		return
+	}
+	if isCollected := e.Past && eggs.InodeID(e.Target).Number() == 0; isCollected && c.w.hasSeveralVersions(n.file) {
 		return
 	}
 	if e.Anchor != 0 || e.Attr.GetId() != e.Target || c.w.fileOf(&client.Attr{UID: e.Attr.Uid}) != n.file {
