@@ -39,7 +39,8 @@ func commandName(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.Comm
 // takesSymlink reports whether a command works on the symlink that a path names, and not on its target.
 func takesSymlink(cmd *cobra.Command, isFirst bool) bool {
 	name := commandName(cmd)
-	return slices.Contains([]string{"rm", "stat", "undelete", "snapshots"}, name) || name == "mv" && isFirst
+	isMoved := name == "mv" && isFirst
+	return isMoved || slices.Contains([]string{"rm", "stat", "undelete", "snapshots"}, name)
 }
 
 // takesRemoved reports whether a command's path may be one that is gone, and that it does not create.

@@ -51,7 +51,8 @@ func TestPathArgumentsAreComplete(t *testing.T) {
 		hasLine := slices.ContainsFunc(pathLines, func(l string) bool {
 			return strings.HasPrefix(strings.TrimPrefix(l, "!"), name+" ")
 		})
-		if takesPath != (pathArguments[name] != nil) || takesPath && !hasLine {
+		lacksLine := takesPath && !hasLine
+		if takesPath != (pathArguments[name] != nil) || lacksLine {
 			t.Errorf("%s: pathArguments or pathLines does not fit %q", name, cmd.Use)
 		}
 	})

@@ -258,7 +258,8 @@ func TestWatchdogLogsEnd(t *testing.T) {
 			return len(program) == 0
 		})
 		isMissing := func(text string) bool { return !strings.Contains(d.log(), text) }
-		if slices.ContainsFunc(want, isMissing) || want == nil && !isMissing("the daemon") {
+		isFalseAlarm := want == nil && !isMissing("the daemon")
+		if slices.ContainsFunc(want, isMissing) || isFalseAlarm {
 			t.Errorf("after %v, want %q in the log:\n%s", sig, want, d.log())
 		}
 	}

@@ -173,7 +173,8 @@ func (v *View) majoritiesWithout(nodes []uint64, upgrading bool) (verdict Verdic
 	for _, n := range v.status.Nodes {
 		damaged := slices.ContainsFunc(n.Problems, isDamage) // it may exit at any read
 		for _, g := range n.Groups {
-			votes := g.State == "leader" || g.State == "follower" && g.Leader != 0
+			follows := g.State == "follower" && g.Leader != 0
+			votes := g.State == "leader" || follows
 			isNext := upgrading && g.State == health.StateStopped && n.Version != cmp.Or(programs[g.Group], n.Version)
 			voting[replica{n.Id, g.Group}] = n.Ready && !damaged && !slices.Contains(nodes, n.Id) && (votes || isNext)
 		}

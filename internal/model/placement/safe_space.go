@@ -114,7 +114,7 @@ func (s Space) Limits(goal uint64) (limits, others []string) {
 }
 
 // shortOf returns the domains that could not take P blocks of each span in so many bytes, and the others.
-// With onlyFull, it returns only those that have no room left after Wide.
+// With onlyFull, it returns only those that have no free space left after Wide.
 func (s Space) shortOf(raw float64, onlyFull bool) (short, others []string) {
 	each := max(raw, 1) / float64(max(s.Layout.Blocks(), 1))
 	for i, rooms := range s.domains {
