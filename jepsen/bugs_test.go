@@ -102,8 +102,10 @@ func TestOneBug(t *testing.T) {
 		startNode(t, n)
 	}
 	waitHealthy(t, c)
-	if got := run(t, c, "cat", anna+"/kept"); got != sh(t, "cat %s", content) {
-		t.Errorf("the file in the stopped shard has %d other bytes", len(got))
+	want, err := os.ReadFile(content)
+	require.NoError(t, err)
+	if got := run(t, c, "cat", anna+"/kept"); got != string(want) {
+		t.Errorf("the file in the stopped shard has changed: %d bytes, want %d", len(got), len(want))
 	}
 	waitOutput(t, c, "bug-in-apply", "ls", anna)
 	run(t, c, "scrub", anna)
