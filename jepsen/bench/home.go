@@ -17,8 +17,8 @@ const (
 
 // Parts by where they run. Those that move many bytes get no delay, since its copies would take the servers' CPU time.
 var (
-	inHome = []string{"mount", "list", "jobs", "dataset"}
-	onLAN  = []string{"mount", "list", "jobs"}
+	inHome = []string{"mount", "list", "jobs", "walks", "dataset"}
+	onLAN  = []string{"mount", "list", "jobs", "walks"}
 )
 
 // makeHome runs the commands of docs/guide/install.md.
@@ -63,15 +63,23 @@ func (e *env) onHosts(part, title string, f func() error) error {
 	if err := e.testbedOn(newNetwork); err != nil {
 		return fmt.Errorf("make the hosts of part %s: %w", part, err)
 	}
-	if delayed {
-		got, err := e.servers.net.SetRoundTrip(e.clients.endpoint, e.servers.endpoint, lanRoundTrip)
-		if err != nil {
+	if delayed && part != "walks" { // which sets its own, once it has made its trees
+		if err := e.setRoundTrip(part, title, lanRoundTrip); err != nil {
 			return err
 		}
-		e.rep.addTrial(Row{
-			Key: "network." + part, Part: title, What: "round trip between idle hosts", Unit: "ms",
-			Values: []float64{got.Seconds() * 1000},
-		})
 	}
 	return f()
+}
+
+// setRoundTrip delays the packets between clients and servers, and adds the measured round trip as a row.
+func (e *env) setRoundTrip(part, title string, want time.Duration) error {
+	got, err := e.servers.net.SetRoundTrip(e.clients.endpoint, e.servers.endpoint, want)
+	if err != nil {
+		return err
+	}
+	e.rep.addTrial(Row{
+		Key: "network." + part, Part: title, What: "round trip between idle hosts", Unit: "ms",
+		Values: []float64{got.Seconds() * 1000},
+	})
+	return nil
 }

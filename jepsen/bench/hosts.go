@@ -31,7 +31,7 @@ type running struct {
 // hosts lists the file systems in the order in which they are measured. Loopback's usual timeouts let the kernel
 // answer for a second without asking.
 func (e *env) hosts() []host {
-	all := []string{"mount", "list", "jobs", "dataset", "large", "writers"}
+	all := []string{"mount", "list", "jobs", "walks", "dataset", "large", "writers"}
 	few := []string{"mount", "jobs", "large"}
 	return []host{
 		{"library", "library", "", []string{"list", "large"}, e.eggsLibrary},

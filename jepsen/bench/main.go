@@ -30,9 +30,9 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
   --trials N     trials of each measurement; the median is shown (BENCH_TRIALS, default 5, with --short 1). With 5 or
                  more, a part that shows a regression gets 6 further trials
   --tree N       files in the tree of the jobs, a multiple of 10 (BENCH_TREE, default 600, with --short 300)
-  --parts LIST   only these (BENCH_PARTS): start,idle,library,metrics,mount,list,jobs,dataset,large,writers,cache,
-                 slow,failover, and on request s3, whose systems are eggss3, minio, versitygw and seaweeds3
-  --systems LIST the file systems that mount, list, jobs, dataset, large and writers compare (BENCH_SYSTEMS):
+  --parts LIST   only these (BENCH_PARTS): start,idle,library,metrics,mount,list,jobs,walks,dataset,large,writers,
+                 cache,slow,failover, and on request s3, whose systems are eggss3, minio, versitygw and seaweeds3
+  --systems LIST the file systems that the parts from mount to writers compare (BENCH_SYSTEMS):
                  library,mount,behind,direct,loopback,plain, and seaweedfs,juicefs,writeback,cephfs (by default only
                  for dataset). behind and direct are mounts with --write-behind and --direct-io, and writeback is
                  JuiceFS with --writeback
@@ -45,9 +45,9 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
                  and upkeep, which adds scrub, repair and erase to them. The systems are hdd,noclass, and on request
                  flashlog,seaweedfs,cephfs
 
-mount, list, jobs, dataset, large, writers and cache need root: servers and clients are on different hosts, so blocks
-use TLS. In the first four, mounts work in a changeable home with a quota. In the first three, a round trip takes about
-0.4 ms.
+The parts from mount to cache need root: servers and clients are on different hosts, so blocks use TLS. From mount to
+dataset, mounts work in a changeable home with a quota. A round trip takes about 0.4 ms in mount, list and jobs, and
+5 ms in walks.
 
 weed, juicefs, redis-server, minio, versitygw, ceph, ceph-mon, ceph-osd, ceph-mds and ceph-fuse are taken from PATH, or
 from variables such as BENCH_WEED and BENCH_REDIS_SERVER. If one is missing, its row says so.
@@ -167,8 +167,8 @@ func run(args []string) int {
 // choose notes which parts and systems are measured. Both are lists of names, "" for the usual ones.
 func (e *env) choose(parts, systems string, peers bool) error {
 	all := []string{
-		"start", "idle", "library", "metrics", "mount", "list", "jobs", "dataset", "large", "writers", "cache",
-		"slow", "failover",
+		"start", "idle", "library", "metrics", "mount", "list", "jobs", "walks", "dataset", "large", "writers",
+		"cache", "slow", "failover",
 	}
 	e.parts, e.systems = slices.Clone(all), []string{"library", "mount", "behind", "direct", "loopback", "plain"}
 	if peers {
@@ -238,6 +238,7 @@ func (e *env) all(ctx context.Context, baseline string) error {
 	e.compare(ctx, "mount", "Small files in a folder", e.files)
 	e.compare(ctx, "list", "Directories of 10,000 entries; cold lookups", e.lists)
 	e.compare(ctx, "jobs", "What people do all day", e.jobs)
+	e.compare(ctx, "walks", "Walks at a round trip of 5 ms", e.walks)
 	e.compare(ctx, "dataset", "Data sets", e.dataset)
 	e.compare(ctx, "large", fmt.Sprintf("Large files, %d MiB in all", e.largeSum()), e.large)
 	e.compare(ctx, "writers", "Many writers", e.writers)

@@ -91,6 +91,7 @@ func baselineTargets() (all []Target) {
 		"mount.large.1.reread")
 	add("≤", eventTolerance, "start.one.first", "start.one.again", "start.three.again.writable", "idle.cpu",
 		"failover.SIGKILL:median", "failover.mount:median", "failover.mounts:median")
+	add("≤", eventTolerance, keys(mount, "jobs.walk.wide", "jobs.walk.bushy", "jobs.walk.chunks")...)
 
 	return append(all, Target{
 		Key: "mount.writers:spilled", Op: "≤", Times: 1, Limit: spillSlackMiB, Baseline: true, Label: "baseline",
