@@ -82,6 +82,23 @@ func TestHomeKeepsItsShard(t *testing.T) {
 	})
 }
 
+// TestMkdirsLeaveRegistrations: a burst of mkdirs in a home does not use up the client's registrations in that shard,
+// for which its next create would have to wait.
+func TestMkdirsLeaveRegistrations(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w, admin := newCluster(t, memcluster.Config{Network: inMemory(t)})
+		setShards(t, admin, eggs.Root, true)
+		home := mkdir(t, admin, eggs.Root, "anna")
+		c := w.ClientWith(client.Options{Lease: true})
+		shardsOfNew(t, c, home, "", wire.MaxRegistrations)
+		all, err := admin.Registrations(bg, 0, c.ID())
+		must(t, err)
+		if n := len(all); n < wire.MaxRegistrations/4 || n > wire.MaxRegistrations*3/4 {
+			t.Errorf("the client has %d of %d registrations", n, wire.MaxRegistrations)
+		}
+	})
+}
+
 // TestLinksInHome: a link takes at most 2 commits, and its removal 1.5, with their shares of the directories.
 func TestLinksInHome(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {

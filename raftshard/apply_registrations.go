@@ -145,15 +145,23 @@ func (g registrar) create(dir eggs.InodeID, client, number uint64, p *wire.Proce
 			"the client writes or locks in %d directories of this shard; the limit is %d", n, wire.MaxRegistrations))
 	}
 	g.a.tx.Set(key2(tableRegisteredBy, client, dir), nil)
+	g.a.m.registrations.add(client)
 	g.a.m.noteRegistration()
 	rec := &RegistrationRecord{Number: number, Process: encode(p), Since: int64(g.a.now), Volume: g.a.confinedTo()}
 	return &registration{dir: dir, client: client, rec: rec}, nil
 }
 
 // count returns how many registrations of a client count towards its limit. Those of another volume's keys don't: they
-// could use this client's id to exhaust that.
+// could use this client's id to exhaust that. Below the limit, the result may be too high.
 func (g registrar) count(client uint64) int {
+	m := g.a.m
+	if n, ok := m.registrations[client]; ok && n < wire.MaxRegistrations {
+		return n
+	}
 	dirs := registeredDirs(g.a.tx, client)
+	if !m.delegates.changed { // a rollback could otherwise restore registrations that were not counted
+		m.registrations.set(client, len(dirs))
+	}
 	if len(dirs) >= wire.MaxRegistrations {
 		dirs = slices.DeleteFunc(dirs, func(dir eggs.InodeID) bool {
 			r := loadRegistration(g.a.tx, dir, client)

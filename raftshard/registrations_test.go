@@ -393,6 +393,28 @@ func TestWriteBehindBesideDelegation(t *testing.T) {
 	})
 }
 
+// TestRegistrationLimitIsExact: the cached bound refuses nothing after registrations have ended, and admits nothing
+// after their end was rolled back. A replica without it would decide otherwise.
+func TestRegistrationLimitIsExact(t *testing.T) {
+	inBubble(t, func(x *registeredShard, a, _ *registeredClient) {
+		var ends []*wire.Verb
+		for range wire.MaxRegistrations {
+			dir, _ := x.mkdir(a.client, &wire.Delegate{Number: 1})
+			id := &wire.RegistrationId{Dir: dir, Client: a.client, Number: 1}
+			ends = append(ends, &wire.Verb{Verb: &wire.Verb_Unregister{Unregister: &wire.Unregister{Id: id}}})
+		}
+		a.number++
+		create := &wire.Verb{Verb: &wire.Verb_Register{Register: &wire.Register{Id: a.id(), Create: true}}}
+		a.do(eggs.NotExist, ends[0], ends[1], create, a.unlinkVerb("missing"))
+		a.create(eggs.TooLarge, &wire.Register{})
+		a.do(eggs.Other, ends[0])
+		a.create(eggs.Other, &wire.Register{})
+		if _, delegated := x.mkdir(a.client, &wire.Delegate{Number: 1}); delegated {
+			t.Error("the client has exceeded its limit")
+		}
+	})
+}
+
 // TestRegistrationLimits: each limit refuses the request whole, and the listing pages through everything.
 func TestRegistrationLimits(t *testing.T) {
 	inBubble(t, func(x *registeredShard, a, b *registeredClient) {

@@ -19,6 +19,26 @@ type mkdir struct {
 // TakesDelegations reports whether Transact asks for the delegation of a new directory.
 func (t *Table) TakesDelegations() bool { return t.cfg.Delegate && t.Supported() }
 
+// maxSpeculative is the number of registrations in a home's shard from which a mkdir asks for no delegation. The rest
+// of the shard's limit is left to the directories that are in use.
+const maxSpeculative = wire.MaxRegistrations / 2
+
+// isCrowded reports whether the client has maxSpeculative registrations in the shard of a home, which may be 0.
+func (t *Table) isCrowded(home eggs.InodeID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if home == 0 || len(t.dirs) < maxSpeculative {
+		return false
+	}
+	n, shard := 0, home.Shard()
+	for id := range t.dirs {
+		if id.Shard() == shard {
+			n++
+		}
+	}
+	return n >= maxSpeculative
+}
+
 // beginMkdir returns the number of the new directory's registration.
 func (t *Table) beginMkdir(postpones bool) uint64 {
 	t.mu.Lock()

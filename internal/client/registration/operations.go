@@ -71,7 +71,7 @@ func (t *Table) Transact(ctx context.Context, r *wire.CdcRequest, send func(*wir
 		defer end()
 	}
 	op := r.Op
-	if v := r.GetMkdir(); v != nil && t.TakesDelegations() {
+	if v := r.GetMkdir(); v != nil && t.TakesDelegations() && !t.isCrowded(eggs.InodeID(v.Near)) {
 		postpones := v.Delegate.GetPostpones() && t.SupportsLeases()
 		number := t.beginMkdir(postpones)
 		defer func() {
