@@ -65,6 +65,12 @@ func (f *file) midLine(h *Handle) bool {
 	return s.appender != nil && s.appender != h && (time.Since(s.appendedAt) < splitWriteTime || s.queued.Load() > 0)
 }
 
+// mayResumeLine reports whether an append may still get its next request, if its program or the mount has stalled. A
+// poll then leaves the publish to the next one: other mounts' lines would separate the two parts for good.
+func (s *splitWrite) mayResumeLine() bool {
+	return s.appender != nil && (time.Since(s.appendedAt) < pollInterval || s.queued.Load() > 0)
+}
+
 // awaitsLineEnd reports whether a close or release of h that began at start has to wait for another handle's append.
 // Requests after the first splitWriteTime do not extend the wait, or a large copy could delay it without limit.
 func (f *file) awaitsLineEnd(h *Handle, start time.Time) bool {

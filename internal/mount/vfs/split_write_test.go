@@ -39,8 +39,8 @@ func (m *testFS) pollBetween(flags uint32, first string, rest func(write func(st
 	<-done
 }
 
-// TestPollDuringSplitWrite: a poll does not publish the first request of a write(2) alone, and does not postpone a file
-// whose last write really ends at a page boundary.
+// TestPollDuringSplitWrite: a poll does not publish the first request of a write(2) alone, and postpones a file whose
+// last write really ends at a page boundary only if that is an append, and only once.
 func TestPollDuringSplitWrite(t *testing.T) {
 	toBoundary := strings.Repeat("a", os.Getpagesize()-len("one\n"))
 	for name, flags := range map[string]uint32{"O_APPEND": toAppend, "no O_APPEND": unix.O_WRONLY} {
@@ -53,6 +53,10 @@ func TestPollDuringSplitWrite(t *testing.T) {
 		t.Run(name+", not split", func(t *testing.T) {
 			runChangeable(t, func(m *testFS) {
 				m.pollBetween(flags, toBoundary, func(func(string)) {})
+				if flags == toAppend {
+					time.Sleep(pollInterval)
+					m.Poll()
+				}
 				m.published("out", "one\n"+toBoundary)
 			})
 		})
@@ -66,6 +70,21 @@ func TestPollDuringSplitWrite(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestPollDuringSlowAppend: on an overloaded machine, a poll published the first request of an append whose second one
+// took longer than splitWriteTime. Another mount's lines then came between them.
+func TestPollDuringSlowAppend(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		first := strings.Repeat("a", os.Getpagesize()-len("one\n"))
+		m.pollBetween(toAppend, first, func(write func(string)) {
+			time.Sleep(3 * splitWriteTime)
+			m.published("out", "one\n")
+			write("b\n")
+		})
+		m.Poll()
+		m.published("out", "one\n"+first+"b\n")
+	})
 }
 
 // TestCloseDuringStalledAppend: another program's close does not publish half of a line whose second request has been

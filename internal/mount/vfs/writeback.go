@@ -47,7 +47,7 @@ func (f *file) writeBack() {
 		return
 	}
 	f.body.ExpectVersions()
-	if due == writeback.PublishLog && complete || due == writeback.Publish && !f.midLine(nil) {
+	if (due == writeback.PublishLog && complete || due == writeback.Publish) && !f.split.mayResumeLine() {
 		c := f.changeable.Load()
 		if f.isCostly() {
 			defer f.writeback.Pause(time.Now())
