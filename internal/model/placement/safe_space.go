@@ -106,11 +106,27 @@ func (s Space) Limits(goal uint64) (limits, others []string) {
 	if hasSpare := (len(s.domains)-1)*int(s.Layout.P) >= s.Layout.Blocks(); len(others) == 0 && hasSpare {
 		// Room in only one domain does not help if that already takes nearly all that it may, or keeps some.
 		limits, others = s.shortOf(max(float64(goal), (1-limitMargin)*float64(s.Wide)), true)
-		if len(others) == 0 {
-			return nil, nil
+		if len(limits) == 0 || len(others) == 0 {
+			return s.narrowing()
 		}
 	}
 	return limits, others
+}
+
+// narrowing returns the domains with too few disks left for a whole span, and the others, if much of the safe space is
+// in narrower spans. Disks in another domain would keep those spans wide, and so make them unsafe.
+func (s Space) narrowing() (short, others []string) {
+	if float64(s.Raw) <= (1+limitMargin)*float64(s.Wide) {
+		return nil, nil
+	}
+	for i, name := range s.names {
+		if s.unused[i] < int(s.Layout.P) {
+			short = append(short, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	return short, others
 }
 
 // shortOf returns the domains that could not take P blocks of each span in so many bytes, and the others.

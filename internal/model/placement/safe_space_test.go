@@ -63,6 +63,11 @@ func TestSafeSpace(t *testing.T) {
 		{"a large node joins", roomsOf(four(6), four(6), four(6), four(600)), 72, 108, []string{"a", "b", "c"}},
 		{"one of six disks is dead", roomsOf([]uint64{60, 60}, []uint64{60, 60}, []uint64{60}), 180, 300, []string{"a", "b", "c"}},
 		{"one fills first", roomsOf([]uint64{60, 60}, []uint64{60, 60}, []uint64{60, 10}), 4*10 + 3*50, 60, []string{"c"}},
+		{
+			"disks in d would end the narrower spans",
+			roomsOf([]uint64{974}, []uint64{256, 57}, []uint64{127, 39}, []uint64{40, 136, 41}), 560, 531,
+			[]string{"a", "b", "c", "d"},
+		},
 		{"a narrow span on two nodes", roomsOf([]uint64{60, 60, 60}, []uint64{60, 60}, []uint64{0}), 0, 0, []string{"c"}},
 	} {
 		s := SafeSpace(row.rooms, fourPlusTwo)
