@@ -87,7 +87,8 @@ func (m *model) followNames(by *mount, p string) {
 func (m *model) followOverwrites(d *draft) {
 	for _, other := range m.drafts {
 		isOverwrite := !other.changeable && other.dirty && other.origin() != nil
-		if other != d && other.mount == d.mount && isOverwrite && other.origin() == d.origin() {
+		isSameFile := other.origin() == d.origin() || slices.Contains(other.siblings, d.origin())
+		if other != d && other.mount == d.mount && isOverwrite && isSameFile {
 			m.followName(other)
 		}
 	}

@@ -209,6 +209,8 @@ func (w *world) avoidLink(m *mount, from, to target) bool {
 		switch {
 		case f != nil && d.origin() == f: // one that has lost its name looks for other ones only once
 			return d.mount.stalled || d.path != w.homeOf(from.path) && (d.path == "" || !d.changeable)
+		case f != nil && slices.Contains(d.siblings, f): // it follows either the link or a renamed file's publish
+			return w.anyDraft(func(x *draft) bool { return x.mount == d.mount && x.displaces && x.path == d.path })
 		case d.mount != m && d.isNew() && d.changeable && (d.path == from.path || d.path == to.path):
 			// If it joins the file while that is open by another name, its mount has two inodes for it.
 			return d.mount.stalled || d.truncated || len(d.mount.descriptorsOf(d)) > 1 || d.mutators == 0 ||
