@@ -22,6 +22,8 @@ type linkSet struct {
 	all       []string          // those that may ever have existed
 	users     map[string]int    // calls that use a name, and must not find another file under it
 	unrelated map[string]string // the contents of the files that have replaced links
+	// readOn has the mounts on which a reader may have kept a version. Those show the next under another inode number.
+	readOn map[*machine]bool
 
 	links, removals tally
 }
@@ -33,7 +35,7 @@ func newLinkSet(s *scenario, first, data string, dirs ...string) *linkSet {
 	s.makeFile(first, data)
 	return &linkSet{
 		scenario: s, dirs: dirs, names: []string{first}, all: []string{first},
-		users: map[string]int{}, unrelated: map[string]string{},
+		users: map[string]int{}, unrelated: map[string]string{}, readOn: map[*machine]bool{},
 	}
 }
 
@@ -150,12 +152,16 @@ func (l *linkSet) verify() (file *client.Attr, data string) {
 		l.require(slices.Contains(names, name), oneFile, "%s is another file than %q", name, names)
 	}
 	l.onEachMount(func(p *process) {
-		for _, name := range names {
+		ino := firstOf(file)
+		for i, name := range names {
 			a, err := p.getAttr(name)
 			if !p.ok(err) {
 				return
 			}
-			l.require(a.ID == firstOf(file) && a.Mode == file.Mode && max(a.Links, 1) == max(file.Links, 1), oneFile,
+			if i == 0 && l.readOn[p.machine] {
+				ino = a.ID
+			}
+			l.require(a.ID == ino && a.Mode == file.Mode && max(a.Links, 1) == max(file.Links, 1), oneFile,
 				"%v sees %s as %+v, not %+v", p, name, a, file)
 			if got, ok := p.get(name); ok {
 				l.require(got == data, oneFile, "%v has read %q from %s, not %q", p, got, name, data)

@@ -130,6 +130,7 @@ func (w *lockedRecords) open(p *process, flags uint32) (d *descriptor) {
 			return d
 		}
 	} else if w.set.use(p, func(name string) error { d, err = p.open(name, flags&^unix.O_CREAT); return err }) {
+		w.set.readOn[p.machine] = w.set.readOn[p.machine] || !mayWrite(flags)
 		return d
 	}
 	return nil

@@ -83,12 +83,16 @@ func (m *model) followNames(by *mount, p string) {
 	}
 }
 
+// isSameFile reports whether a draft and a published file, which may be nil, would be one file on a local disk.
+func (d *draft) isSameFile(f *file) bool {
+	return f != nil && (d.origin() == f || slices.Contains(d.siblings, f))
+}
+
 // followOverwrites is followName for the other overwrites of a draft's file on its mount, which its publish concerns.
 func (m *model) followOverwrites(d *draft) {
 	for _, other := range m.drafts {
 		isOverwrite := !other.changeable && other.dirty && other.origin() != nil
-		isSameFile := other.origin() == d.origin() || slices.Contains(other.siblings, d.origin())
-		if other != d && other.mount == d.mount && isOverwrite && isSameFile {
+		if other != d && other.mount == d.mount && isOverwrite && other.isSameFile(d.origin()) {
 			m.followName(other)
 		}
 	}
@@ -97,9 +101,8 @@ func (m *model) followOverwrites(d *draft) {
 // writes reports whether a draft may have a write lease on a name or its file.
 func (m *model) writes(d *draft, t target) bool {
 	home := m.homeOf(t.path)
-	isSameFile := d.origin() != nil && d.origin() == m.files[home]
 	mayHaveLease := d.dirty || d.mutators > 0 || d.wasWritable
-	return m.leases && mayHaveLease && (isSameFile || d.path == t.path || d.path == home)
+	return m.leases && mayHaveLease && (d.isSameFile(m.files[home]) || d.path == t.path || d.path == home)
 }
 
 // hasStalledWriter reports whether a call that needs a lease would wait for an eviction.

@@ -61,7 +61,9 @@ func (p protocol) String() string {
 // TestModel compares mounts with the reference model.
 func TestModel(t *testing.T) {
 	needs.Time(t)
-	found := []uint64{10, 19, 3002, 43022, 50088, 276460, 288420, 500066, 600028, 600294, 700020, 779269, 851472}
+	found := []uint64{
+		10, 19, 3002, 43022, 50088, 276460, 280980, 288420, 500066, 600028, 600294, 700020, 779269, 851472,
+	}
 	for s := range seed.Runs(t, 3, found...) {
 		for _, p := range protocols {
 			t.Run(fmt.Sprint(p, "/", s), func(t *testing.T) {
