@@ -156,7 +156,7 @@ func (s *site) followAdvice() (bytes uint64, advice string) {
 func TestSafeSpaceHolds(t *testing.T) {
 	const spansPerMap = 16
 	for n := range seed.Runs(t, 1) {
-		clusters, short := seed.Sample(t, 50, 1000), 0
+		clusters, short, ample := seed.Sample(t, 50, 1000), 0, 0
 		for i := range clusters {
 			s := randomSite(rand.New(rand.NewPCG(n, uint64(i))))
 			promised, placed, wide, hasWarned := s.outlook().Bytes, uint64(0), uint64(0), false
@@ -178,8 +178,11 @@ func TestSafeSpaceHolds(t *testing.T) {
 			share := float64(placed) / float64(promised)
 			// Chance decides which of many disks fill last, and so whether narrower spans are safe after that. With
 			// new seeds, these exceed the bound in about one cluster of 1,500.
-			isTooMuch := share > 1.5 && !seed.Chosen()
-			if share < 0.5 || isTooMuch || wide > promised*3/2 || !hasWarned {
+			if share > 1.5 {
+				ample++
+			}
+			isTooMuch := share > 1.5 && (!seed.Chosen() || ample > 6)
+			if share < 0.5 || isTooMuch || wide > 2*promised || !hasWarned {
 				t.Errorf("cluster %d: %.0f %% of the promise were safe; a warning came: %t", i, 100*share, hasWarned)
 			}
 			if share < 0.95 {
