@@ -23,7 +23,7 @@ const (
 	changeableProtocol = 6 // has changeable files
 	sharingProtocol    = 8 // has registrations and locks between mounts
 
-	hangLimit = 5 * time.Minute // of one step
+	hangLimit = 5 * time.Minute // of one pair of mounts
 )
 
 // peer is a mount of a release or of this checkout.
@@ -181,6 +181,7 @@ func (p *peers) step(name string) {
 	for _, now := range p.current {
 		for _, other := range p.all {
 			if other.name != now.name {
+				hangs.Reset(hangLimit)
 				p.t.Logf("mount %q beside %q", now.name, other.name)
 				p.exclusive(p.mkdir(now), now, other)
 				p.exclusive(p.mkdir(now), other, now)
@@ -194,7 +195,7 @@ func (p *peers) step(name string) {
 		p.append()
 	}
 	if p.protocol >= sharingProtocol {
-		p.writeTogether()
+		p.writeTogether(hangs)
 	}
 }
 

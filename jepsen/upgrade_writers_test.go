@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"eggsfs/internal/testing/require"
 )
@@ -25,7 +26,7 @@ type writerPair struct {
 }
 
 // writeTogether has each new mount write files together with each other mount, in each order of opens and closes.
-func (p *peers) writeTogether() {
+func (p *peers) writeTogether(hangs *time.Timer) {
 	changeable, writeOnce := p.mkdirChangeable(), p.mkdir(p.current[0])
 	for i, first := range p.all {
 		for j, second := range p.all {
@@ -33,6 +34,7 @@ func (p *peers) writeTogether() {
 			if i == j || !hasNew || min(first.protocol, second.protocol) < sharingProtocol {
 				continue
 			}
+			hangs.Reset(hangLimit)
 			for _, reversed := range []bool{false, true} {
 				w, name := writerPair{p, [2]peer{first, second}, reversed}, fmt.Sprintf("/%d-%d-%t-", i, j, reversed)
 				w.writeParts(changeable+name+"parts", os.O_WRONLY)
