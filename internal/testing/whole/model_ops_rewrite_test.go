@@ -71,6 +71,8 @@ func (m *model) rewrite() {
 	p := pick(m, modelDirs)
 	if m.rng.IntN(4) > 0 {
 		m.setSpanPolicy(p, pick(m, slices.Concat(layouts, flashLayouts)))
+	} else {
+		time.Sleep(client.PolicyKeep) // or the disks of a restarted node could enter the map between the two runs
 	}
 	if m.rng.IntN(4) == 0 {
 		p = "/"
