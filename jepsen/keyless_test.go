@@ -283,6 +283,7 @@ func checkpointsFillHome(l login) {
 	full := l.home(l.t, "/full", "quota=10MiB") // undelete stopped at the first file that did not fit
 	full.ok(owner, "mkdir d; for i in 1 2; do head -c 4M /dev/urandom >d/f$i; done; echo >d/small; sleep 1; rm -r d")
 	run(l.t, l.c, "policy", "set", full.path, "quota=1MiB")
+	full.await("df --output=size . | grep -qw 1024") // a probe alone also fails while the removed files still count
 	full.await("! head -c 2M /dev/zero >probe")
 	full.ok(owner, "rm -f probe; if eggs undelete -r d; then exit 1; fi; test -s d/small",
 		`d/f1: .*quota`, `d/f2: .*quota`)
