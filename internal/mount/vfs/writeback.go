@@ -47,7 +47,8 @@ func (f *file) writeBack() {
 		return
 	}
 	f.body.ExpectVersions()
-	if (due == writeback.PublishLog && complete || due == writeback.Publish) && !f.split.mayResumeLine() {
+	mayPublish := due == writeback.Publish || due == writeback.PublishLog && complete
+	if mayPublish && !f.split.mayResumeLine() {
 		c := f.changeable.Load()
 		if f.isCostly() {
 			defer f.writeback.Pause(time.Now())
