@@ -29,7 +29,8 @@ mount point. With --dry-run it lists the names, and neither removes nor copies a
 
 --exclude leaves out the names that match a pattern with *, ? and [], as in rsync(1). A pattern
 matches at any depth, unless it begins with /, which stands for the destination argument. One
-that ends with / matches only directories. --delete and --verify ignore these names on both sides.`
+that ends with / matches only directories. In a copy of DIR to a new name, DIR/secrets matches too.
+--delete and --verify ignore these names on both sides.`
 
 // copyFlags are the flags that put, get and cp have in common.
 type copyFlags struct {
@@ -198,6 +199,7 @@ func (o *options) sayHowToResume(command string, f copyFlags, sources []string, 
 		o.say("the same command again copies what is missing")
 		return
 	}
+	f.exclude = f.exclude.ForNewName(sources[0])
 	command = strings.Join(append([]string{command, "-r"}, f.words()...), " ")
 	o.say("what is missing is copied by: eggs %s %s %s", command,
 		display.ShellWord(strings.TrimRight(sources[0], "/")+"/."), display.ShellWord(to))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -39,6 +40,7 @@ func TestExcludeAsRsync(t *testing.T) {
 	const before = "src/old.o src/old.c src/build/y src/gone/c src/gone/deep/c.o src/all/gone .git/HEAD old.o old.c"
 	for _, patterns := range []string{
 		"*.o", "build", "build/", "/build", "/src/build", "sub/build", "sub/*", "[!a].o .git", "deep/", "src",
+		"src/build sub/b.o", "*/build",
 	} {
 		for _, from := range []string{"/src", "/src/."} {
 			if patterns == "/build" && from == "/src" { // see TestExcludeGuards
@@ -68,6 +70,43 @@ func TestExcludeAsRsync(t *testing.T) {
 	}
 }
 
+// TestExcludeInNewNameAsRsync: a copy to a new name has what rsync puts below the source's name. A pattern that began
+// with that name excluded nothing.
+func TestExcludeInNewNameAsRsync(t *testing.T) {
+	needs.Programs(t, "rsync")
+	s := newCommandScript(t)
+	src := localTree(t, "proj/a proj/secrets/k proj/sub/secrets/k proj/sub/gen/x proj/sub/b proj/p/x") + "/proj"
+	s.run(exitOK, "put -r "+src+" /proj")
+	for i, pattern := range []string{
+		"proj/secrets", "*/secrets", "p*/sub/gen/", "proj/a/", "proj/*/secrets", "sub/gen", "other/secrets", "/*/a",
+	} {
+		for j, suffix := range []string{"", "/", "/."} {
+			want, from, below := t.TempDir(), src, "/proj"
+			if suffix == "/." {
+				from, below = src+suffix, ""
+			}
+			if out, err := exec.Command("rsync", "-r", "--exclude", pattern, from, want).CombinedOutput(); err != nil {
+				t.Fatalf("rsync: %v: %s", err, out)
+			}
+			for command, from := range map[string]string{"put": src, "cp": "/proj", "get": "/proj"} {
+				line := fmt.Sprintf("%s -r --verify --exclude %s %s%s ", command, pattern, from, suffix)
+				got, to := t.TempDir()+"/new", fmt.Sprint("/", command, i, "-", j)
+				if command == "get" {
+					s.run(exitOK, line+got)
+				} else {
+					s.run(exitOK, line+to)
+					s.run(exitOK, "get -r "+to+" "+got)
+				}
+				if got, want := namesBelow(t, got), namesBelow(t, want+below); !slices.Equal(got, want) {
+					t.Errorf("%sleaves\n%v\nand rsync\n%v", line, got, want)
+				}
+			}
+		}
+	}
+	s.run(exitOK, "cp -r --exclude p* /proj /single")
+	s.run(exitOK, "stat /single/a")
+}
+
 func TestExcludeGuards(t *testing.T) {
 	s := newCommandScript(t)
 	share := localTree(t, ".snapshot/hourly/f f d/.snapshot/f")
@@ -81,9 +120,10 @@ func TestExcludeGuards(t *testing.T) {
 		s.run(exitUsage, "cp -r /share /new --exclude "+pattern, "--exclude")
 	}
 	out := captureOutput(t, func() {
-		(&options{}).sayHowToResume("put", copyFlags{recursive: true, exclude: []string{"*.o"}}, []string{"a"}, "/b", false)
+		flags := copyFlags{recursive: true, exclude: []string{"*.o", "a/x"}}
+		(&options{}).sayHowToResume("put", flags, []string{"a"}, "/b", false)
 	})
-	if !strings.Contains(out, "eggs put -r --exclude '*.o' a/. /b") {
+	if !strings.Contains(out, "eggs put -r --exclude '*.o' --exclude a/x --exclude /x a/. /b") {
 		t.Errorf("the command to resume: %s", out)
 	}
 }

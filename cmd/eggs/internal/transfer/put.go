@@ -55,7 +55,7 @@ func NewPut(ctx context.Context, c *client.Client, sources []string, p string, e
 // Run copies, and returns the errors of the sources that could not be started.
 func (t *Put) Run(ctx context.Context, r Reporter) (missing []error) {
 	if t.Count {
-		go t.countLocal(ctx, r.Progress)
+		go t.countLocal(ctx, r.Progress, t.excludesOf(t.sources[0]))
 	}
 	s := &cluster{tree: t.c, c: t.c, preserve: t.Preserve, exclusive: t.exclusive}
 	s.streams = semaphore.NewWeighted(streamBytes)
@@ -123,7 +123,7 @@ func (t *Put) checkSource(dir node) error {
 }
 
 // countLocal finds out how much there is to copy, for the progress.
-func (t *Put) countLocal(ctx context.Context, progress Progress) {
+func (t *Put) countLocal(ctx context.Context, progress Progress, exclude Excludes) {
 	for _, from := range t.sources {
 		top := ""
 		if !OnlyContent(from) {
@@ -137,7 +137,7 @@ func (t *Put) countLocal(ctx context.Context, progress Progress) {
 				return ctx.Err()
 			}
 			below, _ := filepath.Rel(from, p) // it is below
-			excluded := err == nil && t.Exclude.match(path.Join("/", top, below)[1:], e.IsDir())
+			excluded := err == nil && exclude.match(path.Join("/", top, below)[1:], e.IsDir())
 			if excluded && e.IsDir() {
 				return fs.SkipDir
 			}
