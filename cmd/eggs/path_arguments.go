@@ -33,6 +33,17 @@ func allArguments(a []string) []string       { return a }
 func firstArgument(a []string) []string      { return a[:min(len(a), 1)] }
 func afterFirstArgument(a []string) []string { return a[1:] }
 
+// localArguments returns the arguments of a copy that are paths on this machine.
+func localArguments(cmd *cobra.Command, a []string) []string {
+	switch commandName(cmd) {
+	case "put":
+		return a[:len(a)-1]
+	case "get":
+		return a[len(a)-1:]
+	}
+	return nil
+}
+
 // commandName returns the words of a command after "eggs".
 func commandName(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.CommandPath(), "eggs ") }
 

@@ -236,3 +236,40 @@ func TestRelativePathsWithConfinedKey(t *testing.T) {
 	ann.run(exitUsage, "rm -r d", "with that mount's key it is /home/d")
 	ann.run(exitOK, "du d")
 }
+
+// TestOutdatedNamesOfKernel: the commands that leave a path to the kernel acted on the directory that had been renamed.
+func TestOutdatedNamesOfKernel(t *testing.T) {
+	needs.Time(t)
+	s := newMountScript(t)
+	t.Chdir(s.mount(fuse.Config{}))
+	s.run(exitOK, "put -r "+localTree(t, "other")+" /upload")
+	trees := 0
+	// replaced returns a name that was just given to a new directory, and the path of the old one.
+	replaced := func() (name, old string) {
+		trees++
+		name = fmt.Sprint("d", trees)
+		require.NoError(t, os.Mkdir(name, 0o755))
+		require.NoError(t, os.WriteFile(name+"/precious", nil, 0o644))
+		s.run(exitOK, "mv "+name+" "+name+".bak")
+		s.run(exitOK, "mkdir "+name)
+		return name, "/home/" + name + ".bak"
+	}
+	name, old := replaced()
+	s.run(exitOK, "get -r --delete /upload/. "+name)
+	s.run(exitOK, "stat "+old+"/precious /home/"+name+"/other")
+
+	name, _ = replaced()
+	s.run(exitOK, "put -r "+name+" /copy")
+	s.run(exitNotFound, "stat /copy/precious")
+
+	name, old = replaced()
+	s.run(exitOK, "policy set "+name+" files=changeable")
+	if s.attr(old).Policies.GetFiles() != nil || s.attr("/home/"+name).Policies.GetFiles() == nil {
+		t.Error("policy set has changed the renamed directory")
+	}
+
+	name, old = replaced()
+	s.run(exitOK, "rm "+old+"/precious")
+	s.run(exitFailure, "undelete "+name+"/precious", "it is there under another name")
+	s.run(exitNotFound, "stat "+old+"/precious")
+}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"path"
 	"strings"
@@ -112,23 +113,33 @@ func (o *options) openMounted(cmd *cobra.Command, paths []string) (_ versionTree
 		_, other, _ := keyless.Locate(table, p)
 		ok = ok && other == device
 	}
-	source, seeds := strings.Split(at.Addresses, ","), strings.Split(o.cluster, ",")
-	if !cmd.Flags().Changed("cluster") {
-		seeds = source
-	}
-	if !ok || len(nodeaddr.ClusterOf(nil, source)) == 0 { // the option fsname hides the addresses
+	if !ok {
 		return versionTree{}, false
 	}
-	c, err := client.Open(ctx, client.Config{Addrs: seeds, KeyFile: o.keyFile, Timeout: o.timeout})
+	c, seeds, err := o.connectMounted(cmd, at)
 	if err != nil {
 		return versionTree{}, false
 	}
+	source := strings.Split(at.Addresses, ",")
 	_, reaches := mountedBase(ctx, c, at)
 	if !reaches || private.Of(c).HasReaderKey() || !nodeaddr.ClusterOf(c.Routes(), seeds).Includes(source) {
 		c.Close()
 		return versionTree{}, false
 	}
 	return versionTree{Tree: mountedTree{private.MaintenanceOf(c).Versions(), device}, c: c, isLocal: true}, true
+}
+
+// connectMounted connects to the cluster of a mount, unless --cluster names one. It returns the addresses that it used.
+func (o *options) connectMounted(cmd *cobra.Command, at mountpath.Location) (*client.Client, []string, error) {
+	seeds := strings.Split(at.Addresses, ",")
+	if len(nodeaddr.ClusterOf(nil, seeds)) == 0 {
+		return nil, nil, errors.New("the option fsname hides the addresses of the mount")
+	}
+	if cmd.Flags().Changed("cluster") {
+		seeds = strings.Split(o.cluster, ",")
+	}
+	c, err := client.Open(cmd.Context(), client.Config{Addrs: seeds, KeyFile: o.keyFile, Timeout: o.timeout})
+	return c, seeds, err
 }
 
 // mountedTree is the tree of a key with the paths of a mount. The kernel resolves them.
