@@ -34,6 +34,11 @@ timed out, 5 permission.`
 // usageError is a mistake on the command line, or in the file of settings.
 type usageError struct{ error }
 
+// lookupError is a failure of the machine's name service, and not of the cluster.
+type lookupError struct{ error }
+
+func (e lookupError) Unwrap() error { return e.error }
+
 func main() {
 	signal.Ignore(syscall.SIGPIPE) // the reader of the log may end first
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -66,9 +71,13 @@ func report(err error) int {
 // withAdvice adds advice to the most common errors.
 func withAdvice(err error) string {
 	text := display.ErrorText(err)
+	if errors.As(err, new(lookupError)) {
+		return text + "\nWhere 'id' can't look the user up, give --uid, --gid and --groups too."
+	}
 	switch eggs.KindOf(err) {
 	case eggs.Unavailable, eggs.Timeout:
-		return text + "\nIs a node running there? Addresses are HOST:PORT of any nodes of the cluster."
+		return text + "\nIs a node running there? Addresses are HOST:PORT of any nodes of the cluster.\n" +
+			"Name them with --cluster, EGGS_CLUSTER, or 'cluster:' in " + systemFile + "."
 	case eggs.Permission:
 		return text + "\nIs this the cluster's key? The first node made it: DATA/cluster.key."
 	}

@@ -3,15 +3,14 @@ package main
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggss3/users"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -171,28 +170,26 @@ func (x site) testVolumes() {
 	x.ben.expect(x.T, 403, "GET /volume/secret", "")
 }
 
+// testLookups: what clients get for the answers of the machine's id(1). For outages see package users.
 func (x site) testLookups() {
-	dir := x.TempDir()
-	x.Setenv("PATH", dir)
-	answer := func(script string) {
-		require.NoError(x, os.WriteFile(filepath.Join(dir, "id"), []byte("#!/bin/sh\n"+script), 0o755))
-	}
 	x.make("lookups/", 0, 9, 0o770)
-	for i, row := range []struct {
-		script string
-		status int
-	}{
-		{"[ $1 = -u ] && echo 7 || echo 7 9", 200},
-		{"echo 7", 403},
-		{"echo 9", 403},
-		{"echo id: x: no such user >&2; exit 1", 403},
-		{"exit 1", 503},
-	} {
-		answer("echo 7")
-		name := fmt.Sprint("user", i)
-		user := x.admin.addUser(x.T, name, "--dir", "/home", "--user", name)
-		answer(row.script)
-		user.expect(x.T, row.status, "GET /lookups", "")
+	add := func(access, login string, uid uint32) *server {
+		u := users.User{Access: access, Secret: testSecret, Login: login, UID: uid}
+		require.NoError(x, users.New(x.c, "/home").Add(x.Context(), u))
+		return &server{w: x.admin.w, listen: x.admin.listen, access: access}
+	}
+	x.admin.addUser(x.T, "known", "--dir", "/home", "--user", "root").expect(x.T, 200, "GET /lookups", "")
+	add("other-uid", "root", 7).expect(x.T, 403, "GET /lookups", "")
+	add("unknown", "no-such-login", 7).expect(x.T, 503, "GET /lookups", "").has(x.T, "SlowDown")
+	x.run(exitUsage, "user forget-group lab")
+	x.run(exitNotFound, "user forget-group 3000")
+
+	x.Setenv("PATH", x.TempDir())
+	add("without-id", "root", 8).expect(x.T, 503, "GET /lookups", "")
+	err := called(x.Context(), "user", "add", "new", "--user", "root", "--dir", "/home")
+	if text := withAdvice(err); !strings.Contains(text, "--uid, --gid and --groups") || strings.Contains(text, "a node") ||
+		report(err) != exitUnreachable {
+		x.Errorf("user add without id(1): %s", text)
 	}
 }
 

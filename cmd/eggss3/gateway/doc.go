@@ -15,6 +15,7 @@
 //	TOP/.eggss3/buckets/ID.of-users      empty; the directory is a home or a team's: see compat.go
 //	TOP/.eggss3/buckets/ID.user-left     empty; the owner had a user, and was removed: see person.go
 //	TOP/.eggss3/users/ACCESSKEY          an account: see package users
+//	TOP/.eggss3/users/.groups-UID-LOGIN  the groups that a user had at the last lookup
 //
 // TOP is the directory that --dir names, the root by default. No part of a key may be ".eggss3" or ".eggss3-UPLOAD",
 // and no list shows these names. The TOP of one gateway may lie in a bucket of another.

@@ -49,10 +49,10 @@ func (g *Gateway) PersonOf(ctx context.Context, access string) (*Person, error) 
 	case err != nil || u.Login == "":
 		return nil, g.fail(err)
 	}
-	ids, err := g.users.IDsOf(&u)
+	ids, err := g.users.IDsOf(&u, g.log)
 	if errors.Is(err, eggs.Permission) {
 		g.refusals.Do(func() { g.log.Warn("an account is refused", "access_key", access, "err", err) })
-		return nil, accessDenied("The gateway's machine does not know the user of this account, or by another uid.")
+		return nil, accessDenied("The gateway's machine knows the user of this account by another uid.")
 	} else if err != nil {
 		return nil, g.fail(err)
 	}
@@ -94,7 +94,7 @@ func (g *Gateway) asOwner(ctx context.Context, bucket eggs.InodeID) (context.Con
 	if u.Login == "" {
 		return nil, errors.New("its owner had a user, and has been removed")
 	}
-	ids, err := g.users.IDsOf(&u)
+	ids, err := g.users.IDsOf(&u, g.log)
 	if err != nil {
 		return nil, fmt.Errorf("find its owner's user: %w", err)
 	}
