@@ -34,7 +34,11 @@ func (g Grants) effective() effective {
 // Intersect returns a mode and an access ACL for the inode of g that grant nobody more than g or limit does. The
 // owner's rights and the bits above them are those of g. The ACL is nil if the mode suffices.
 func (g Grants) Intersect(limit Grants) (mode uint32, l ACL) {
-	own, theirs := g.effective(), limit.effective()
+	return g.intersect(g.effective(), limit.effective())
+}
+
+// intersect returns a mode and an access ACL that grant what own and theirs both do. One of them names the group of g.
+func (g Grants) intersect(own, theirs effective) (mode uint32, l ACL) {
 	group, both := class{Group, g.GID}, map[class]uint32{}
 	for _, pair := range [][2]effective{{own, theirs}, {theirs, own}} {
 		for c, rights := range pair[0].rights {
