@@ -168,7 +168,7 @@ func (x *trial) allows(o *judgedOperation, side string, call func() error) bool 
 }
 
 // TestPermissionsAreTheKernels: under random owners, groups, modes and ACLs, an account with a user gets the answer
-// that the kernel gives that user on a mount.
+// that the kernel gives that user on a mount. Its renames open nothing that mv keeps closed.
 func TestPermissionsAreTheKernels(t *testing.T) {
 	needs.Root(t)
 	needs.Mount(t)
@@ -184,6 +184,12 @@ func TestPermissionsAreTheKernels(t *testing.T) {
 	for _, u := range users {
 		u.s3 = s.addSubject(t, u)
 	}
+	t.Run("requests", func(t *testing.T) { judgeRequests(t, s, users) })
+	t.Run("renames", func(t *testing.T) { judgeRenames(t, s, users[1]) })
+}
+
+// judgeRequests compares the answers to judgedOperations.
+func judgeRequests(t *testing.T, s *system, users []*subject) {
 	answers, allowed := 0, map[string][]bool{}
 	for n := range seed.Runs(t, 91) {
 		x := newTrial(t, s, n)
