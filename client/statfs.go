@@ -29,9 +29,9 @@ func (c *Client) StatFSIn(ctx context.Context, dir eggs.InodeID) (StatFS, error)
 	}
 	o := c.outlooks.Get(routes, k)
 	s.Free = int64(float64(o.Fits) * s.Expansion)
-	s.Unsafe = max(0, s.Free-int64(float64(o.Bytes)*s.Expansion))
+	s.Unsafe = max(0, s.Free-int64(float64(o.Available)*s.Expansion))
 	return s, nil
 }
 
-// Available returns the bytes of large files that still fit, and survive the loss of a failure domain.
+// Available returns the bytes of large files that still fit, without those of Unsafe.
 func (s StatFS) Available() int64 { return int64(float64(s.Free-s.Unsafe) / max(s.Expansion, 1)) }

@@ -38,8 +38,9 @@ func dfCommand(o *options) *cobra.Command {
 		Long: `df shows for each directory (default /) the size of the files in it and below it, and how much
 more can be written to it. Both are bytes of file content. The available space is what fits in
 the directory's layout for large files and survives the loss of a node or rack, or what a quota
-leaves if that is less. For a file, df shows its directory. DELETED has the deleted, replaced
-and unfinished files that are retained, which count only against the limit stored.
+leaves if that is less. If closed or draining disks make such files impossible, it is all that
+fits. For a file, df shows its directory. DELETED has the deleted, replaced and unfinished
+files that are retained, which count only against the limit stored.
 A line "history" shows each budget for them, and since when it has erased none of them early.
 
 The last line shows the raw space of the disks. Their used space includes parity, snapshots,

@@ -21,6 +21,9 @@ type Outlook struct {
 	IsSafe     bool
 	Fits       uint64 // bytes of files, safe or not
 	Used, Free uint64 // of the disks that the class allows, writable or not
+	// Available is the bytes of files that df offers. It is the size of Space, unless an operator has closed so many
+	// disks that no free space on the others would make the spans safe. Then it is Fits.
+	Available uint64
 }
 
 // OutlookOf returns the space for a class of spans. It needs no Table, which would take longer to make.
@@ -39,8 +42,15 @@ func OutlookOf(routes *wire.Routes, k eggs.SpanClass) (o Outlook) {
 	if o.Fits = o.Bytes; o.IsSafe {
 		o.Space = SafeSpace(rooms, k.Parity)
 	}
+	o.Available = o.Bytes
+	if o.Bytes < o.Fits && !canBeSafeOn(routes, k, isOpen) {
+		o.Available = o.Fits
+	}
 	return o
 }
+
+// isOpen reports whether a disk takes blocks whenever it answers and has free space.
+func isOpen(d *wire.RouteDisk) bool { return d.Writable || d.Paused }
 
 // DisksFor yields the disks that a class of spans may use, and whether their nodes are up. A node that is down may
 // still list a disk that has moved to another, which is left out.
@@ -97,9 +107,14 @@ func knowsAllNodes(routes *wire.Routes) bool {
 // CanBeSafe reports whether a class of spans would survive the loss of a failure domain if all disks had room, in a
 // cluster with enough domains for that.
 func CanBeSafe(routes *wire.Routes, k eggs.SpanClass) bool {
+	return canBeSafeOn(routes, k, func(*wire.RouteDisk) bool { return true })
+}
+
+// canBeSafeOn is CanBeSafe for spans that use only some of the disks.
+func canBeSafeOn(routes *wire.Routes, k eggs.SpanClass, uses func(*wire.RouteDisk) bool) bool {
 	counts, disks := map[string]int{}, 0
 	for d := range DisksFor(routes, k) {
-		if d.Capacity > 0 {
+		if d.Capacity > 0 && uses(d) {
 			counts[d.Domain]++
 			disks++
 		}
