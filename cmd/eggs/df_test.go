@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
 
@@ -40,4 +41,20 @@ func TestDF(t *testing.T) {
 	if code, out := run("df /no"); code != exitNotFound {
 		t.Errorf("eggs df /no: exit code %d: %s", code, out)
 	}
+}
+
+// TestDFWithDrainingNode: df offered nothing while one of three nodes drained, and the drain had not warned.
+func TestDFWithDrainingNode(t *testing.T) {
+	w := memcluster.New(t, memcluster.Config{Nodes: 3, Disks: 4})
+	s := commandScript{t, w.Client(), []string{"--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)}}
+	for _, d := range w.Disks() {
+		w.SetDisk(t.Context(), s.c, d.ID, "") // this enters it into the facts
+	}
+	s.run(exitOK, "node drain --no-wait "+w.Nodes[2].ID.String(), "files will not survive the loss of a failure domain")
+	for _, d := range w.Disks() {
+		if d.Node == w.Nodes[2] {
+			w.SetDisk(t.Context(), s.c, d.ID, "draining")
+		}
+	}
+	s.run(exitOK, "df", "PATH 0 B 2.7 TiB") // two thirds of 8 times 512 GiB
 }

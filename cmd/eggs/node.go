@@ -99,6 +99,7 @@ func nodeDrainCommand(o *options) *cobra.Command {
 		Long: `drain moves a node's replicas, leaderships and blocks to the other nodes and waits until it
 is empty; 'eggs node remove' can then remove it. It is refused if too few nodes would remain,
 or if they could not hold the files so that these survive the loss of another node or rack.
+It warns if fewer than three racks would stay, but does not refuse that.
 Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 
 ` + exitCodes,
@@ -115,6 +116,9 @@ Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 			}
 			if err != nil {
 				return explainRefusal("eggs node drain", a[0], err)
+			}
+			if warning := m.DomainWarning(f); warning != "" && !undo {
+				o.warn("%s: %s", name, warning)
 			}
 			if undo || noWait {
 				o.sayDraining(ctx, m, name, !undo, m.DisksOf(f.Id)...)

@@ -20,6 +20,9 @@ const (
 	MaskRetired      = 4
 )
 
+// metaRole is the bit in the roles of a node that may hold replicas.
+const metaRole = 1
+
 // CheckCoordinator fails if the coordinator has no leader: a change would wait for one.
 func (v *View) CheckCoordinator() error {
 	if !v.Stale {
@@ -51,10 +54,9 @@ func (v *View) UndrainNode(ctx context.Context, f *wire.NodeFact) error {
 
 // checkVotersFit fails if the other nodes are too few for the voters of each group.
 func (v *View) checkVotersFit(f *wire.NodeFact) error {
-	const meta = 1 // role
 	others, voters := 0, 0
 	for _, n := range v.Facts.Nodes {
-		if n.Id != f.Id && n.Roles&meta != 0 && !n.Draining && !n.Lost && !n.Removed {
+		if n.Id != f.Id && n.Roles&metaRole != 0 && !n.Draining && !n.Lost && !n.Removed {
 			others++
 		}
 	}

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -64,6 +65,46 @@ func (v *View) drainRisk(disks []eggs.DiskID, stored []eggs.Parity) string {
 		}
 	}
 	return ""
+}
+
+// DomainWarning says what a cluster loses if the drain of a node leaves its files or its metadata too few failure
+// domains to survive the loss of one. Otherwise it returns "". DrainRisk accepts that, so that a cluster can shrink.
+func (v *View) DomainWarning(f *wire.NodeFact) string {
+	withDisks := map[uint64]bool{}
+	for _, d := range v.Facts.Disks {
+		if !d.Retired && !d.Replaced {
+			withDisks[d.Node] = true
+		}
+	}
+	hasDisks := func(n *wire.NodeFact) bool { return withDisks[n.Id] }
+	hasReplicas := func(n *wire.NodeFact) bool { return n.Roles&metaRole != 0 }
+	const format = "%s will not survive the loss of a failure domain: that takes %d of them, and the drain leaves " +
+		"%d; add a node in another one, or cancel the drain with --undo"
+	if stay, tooFew := v.domainsWithout(f, hasDisks); tooFew {
+		return fmt.Sprintf(format, "files", safety.SurvivingDomains, stay)
+	}
+	if stay, tooFew := v.domainsWithout(f, hasReplicas); tooFew {
+		return fmt.Sprintf(format, "the metadata", safety.SurvivingDomains, stay)
+	}
+	return ""
+}
+
+// domainsWithout counts the failure domains in which a node of some kind stays after the drain of f. tooFew means that
+// f is the last such node of its domain, and that the cluster has enough domains now but will not have.
+func (v *View) domainsWithout(f *wire.NodeFact, isOfKind func(*wire.NodeFact) bool) (stay int, tooFew bool) {
+	domainOf := func(n *wire.NodeFact) string { return cmp.Or(n.Domain, eggs.NodeID(n.Id).String()) }
+	present, staying := map[string]bool{}, map[string]bool{}
+	for _, n := range v.Facts.Nodes {
+		if n.Removed || n.Lost || !isOfKind(n) {
+			continue
+		}
+		present[domainOf(n)] = true
+		if n.Id != f.Id && !n.Draining {
+			staying[domainOf(n)] = true
+		}
+	}
+	isLast := isOfKind(f) && !staying[domainOf(f)]
+	return len(staying), isLast && len(present) >= safety.SurvivingDomains && len(staying) < safety.SurvivingDomains
 }
 
 // holds returns the most bytes that a disk has after a drain of others.

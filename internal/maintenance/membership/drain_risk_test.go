@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -102,6 +103,37 @@ func TestDrainIsRefused(t *testing.T) {
 		v.Stale, v.Facts.Nodes[0].Draining = true, row.isDraining
 		if err := v.DrainNode(t.Context(), v.Facts.Nodes[0], row.accepts); reasonOf(err) != row.want {
 			t.Errorf("%+v: %v", row, err)
+		}
+	}
+}
+
+// TestDomainWarning: the drain of a third rack's last node said nothing.
+func TestDomainWarning(t *testing.T) {
+	const files, metadata = "files will not survive", "the metadata will not survive"
+	for _, row := range []struct {
+		what   string
+		racks  string // a letter for each node; the first one is drained
+		change func(*wire.Facts)
+		want   string
+	}{
+		{"the last of a third rack", "abbcc", nil, files},
+		{"its rack has another", "aabc", nil, ""},
+		{"that one drains too", "aabc", func(f *wire.Facts) { f.Nodes[1].Draining = true }, files},
+		{"that one has no disks", "aabc", func(f *wire.Facts) { f.Disks = slices.Delete(f.Disks, 4, 8) }, files},
+		{"three racks stay", "abcd", nil, ""},
+		{"the fourth was removed", "abcd", func(f *wire.Facts) { f.Nodes[3].Removed = true }, files},
+		{"there were only two", "abbb", nil, ""},
+		{"the third rack has only replicas", "abbcc", func(f *wire.Facts) { f.Disks = f.Disks[4:] }, metadata},
+	} {
+		v := viewOf(make([][2]uint64, len(row.racks))...)
+		for i, n := range v.Facts.Nodes {
+			n.Domain, n.Roles = row.racks[i:i+1], metaRole
+		}
+		if row.change != nil {
+			row.change(v.Facts)
+		}
+		if got := v.DomainWarning(v.Facts.Nodes[0]); (got == "") != (row.want == "") || !strings.HasPrefix(got, row.want) {
+			t.Errorf("%s: %q, want %q", row.what, got, row.want)
 		}
 	}
 }
