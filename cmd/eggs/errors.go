@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/display"
 )
 
@@ -50,10 +52,21 @@ type plainError struct {
 func (e plainError) Error() string { return e.text }
 func (e plainError) Unwrap() error { return e.cause }
 
-// noAnswer is the error for a cluster of which no node answers. It names the innermost cause.
+// noAnswer is the error for a cluster of which no node is ready. It names the cause at each address.
 func noAnswer(cluster string, err error) error {
+	if each, ok := errors.AsType[*rpc.NotReadyError](err); ok {
+		return plainError{each.Error() + "\nAre all nodes running? --cluster names other addresses.", err}
+	}
 	const format = "no node answers at %s (%v): is it running there? --cluster names others"
 	return plainError{fmt.Sprintf(format, cluster, display.RootCause(err)), err}
+}
+
+// isNodeMissing reports whether connecting has failed because a node does not run, and not because one is slow.
+func isNodeMissing(err error) bool {
+	if each, ok := errors.AsType[*rpc.NotReadyError](err); ok {
+		return each.IsNodeMissing()
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // withAdvice replaces the details of an error by what to do about it.

@@ -10,6 +10,8 @@ import (
 	"eggsfs"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/undelete"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/ports"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -71,4 +73,18 @@ func TestErrorMessages(t *testing.T) {
 	if exitCode(down) != exitUnreachable || exitCode(errorAt("/no", eggs.NotExist)) != exitNotFound {
 		t.Error("an exit code got lost")
 	}
+}
+
+// TestLineForEachAddress: the error named all addresses, and the cause at one of them.
+func TestLineForEachAddress(t *testing.T) {
+	w := memcluster.New(t, memcluster.Config{})
+	unused := func() string {
+		addr, release, err := ports.Reserve()
+		require.NoError(t, err)
+		t.Cleanup(release)
+		return addr
+	}
+	a, b := unused(), unused()
+	s := commandScript{t, nil, []string{"--cluster", a + "," + b, "--key-file", keyFile(t, w)}}
+	s.run(exitUnreachable, "ls / --timeout 100ms", "eggs: no node answers at any address: "+a+" ", " "+b+" ")
 }

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
@@ -90,7 +91,7 @@ func (o *options) openSource(ctx context.Context, m *wire.Mirror, keyFile string
 		return nil, plainError{"--source-key-file " + quoted(keyFile) + ": there is no such file", err}
 	}
 	addrs := strings.Join(m.SourceAddresses, ",")
-	if isUnreachable(err) {
+	if isUnreachable(err) && !errors.As(err, new(*rpc.NotReadyError)) {
 		const format = "no node of the source answers at %s (%v)"
 		return nil, plainError{fmt.Sprintf(format, addrs, display.RootCause(err)), err}
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -74,13 +73,13 @@ func (o *options) json() bool { return o.output == "json" }
 // firstAnswer is how long a user waits in silence for the first answer. Tests raise it.
 var firstAnswer = 5 * time.Second
 
-// openFailFast is open for commands that report on the cluster. It fails soon if nothing runs at the addresses, but
+// openFailFast is open for commands that report on the cluster. It fails soon if a node is missing, but
 // waits for nodes that are slow to answer.
 func (o *options) openFailFast(ctx context.Context) (*client.Client, error) {
 	first, cancel := context.WithTimeout(ctx, firstAnswer)
 	defer cancel()
 	c, err := o.open(first)
-	if err == nil || first.Err() == nil || errors.Is(err, syscall.ECONNREFUSED) {
+	if err == nil || first.Err() == nil || isNodeMissing(err) {
 		return c, err
 	}
 	if c, err = o.open(ctx); errors.Is(err, eggs.Timeout) || errors.Is(err, eggs.Unavailable) {
@@ -99,7 +98,7 @@ func (o *options) open(ctx context.Context) (*client.Client, error) {
 	}
 	if _, bounded := ctx.Deadline(); !bounded {
 		notice := time.AfterFunc(firstAnswer, func() {
-			o.say("no node answers at %s yet: waiting up to %s", o.cluster, o.timeout)
+			o.say("no node is ready at %s yet: waiting up to %s", o.cluster, o.timeout)
 		})
 		defer notice.Stop()
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 )
 
 // Stderr is standard error, filtered as by NewWriter.
@@ -129,4 +130,13 @@ func RootCause(err error) error {
 		err = errors.Unwrap(err)
 	}
 	return err
+}
+
+// Failure says in one line why a connection to an address has failed: the peer's reason, or that there was no answer.
+func Failure(addr string, err error) string {
+	cause := Line(ErrorText(RootCause(err)))
+	if errkind.IsSilence(err) {
+		return fmt.Sprintf("%s does not answer (%s)", addr, cause)
+	}
+	return addr + ": " + cause
 }

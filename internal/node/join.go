@@ -46,6 +46,7 @@ func (n *Node) learnCluster() error {
 		if why == "" {
 			return n.createCluster()
 		}
+		c.waiting.Store(&why)
 		if n.web != nil {
 			n.web.SetWaiting(why)
 		}

@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/errkind"
 	"eggsfs/wire"
 )
 
@@ -22,6 +25,8 @@ type newcomer struct {
 	candidate atomic.Bool // it is the first seed, and has --create-cluster
 	done      atomic.Bool // it has a cluster now, or has given up
 	evidence  string      // a seed that has reported a cluster
+
+	waiting atomic.Pointer[string] // the obstacle of the last round
 }
 
 // seedAnswer is the result of a hello to a seed.
@@ -50,9 +55,11 @@ func (c *newcomer) listen() {
 // admit confirms to another newcomer that this node has no cluster, and refuses all other peers.
 func (c *newcomer) admit(_ net.Conn, peer *wire.Hello) error {
 	refuse := func(text string) error { return eggs.E("node.Admit", eggs.Unavailable, text) }
-	switch {
+	switch why := c.waiting.Load(); {
 	case c.done.Load():
 		return refuse("the node is starting")
+	case peer.Node == 0 && why != nil:
+		return refuse("the node has not joined a cluster yet: " + *why)
 	case peer.Node == 0 || peer.Cluster != 0:
 		return refuse("the node has not joined a cluster yet")
 	case eggs.NodeID(peer.Node) == c.n.id:
@@ -78,17 +85,20 @@ func (c *newcomer) seeds() []string {
 	return slices.DeleteFunc(others, func(addr string) bool { return addr == n.cfg.Join[0] })
 }
 
-// obstacle returns why this node may not create the cluster after the answers of one round, or "".
+// obstacle returns why this node may not create the cluster after the answers of one round, or "". The seeds that
+// do not answer come first.
 func (c *newcomer) obstacle(answers []seedAnswer) string {
-	var reasons []string
+	var silent, reasons []string
 	reached := map[eggs.NodeID]string{}
 	for _, a := range answers {
 		if a.cluster != 0 {
 			c.evidence = fmt.Sprintf("%s has reported cluster %s", a.addr, a.cluster)
 		}
 		switch other := reached[a.node]; {
+		case errkind.IsSilence(a.err):
+			silent = append(silent, display.Failure(a.addr, a.err))
 		case a.err != nil:
-			reasons = append(reasons, fmt.Sprintf("%s: %v", a.addr, a.err))
+			reasons = append(reasons, display.Failure(a.addr, a.err))
 		case other != "":
 			reasons = append(reasons, fmt.Sprintf("%s and %s lead to the same node", other, a.addr))
 		case !c.candidate.Load():
@@ -97,6 +107,7 @@ func (c *newcomer) obstacle(answers []seedAnswer) string {
 			reached[a.node] = a.addr
 		}
 	}
+	reasons = append(silent, reasons...)
 	var text string
 	switch create := c.n.cfg.Bootstrap.CreateCluster; {
 	case create && c.evidence != "":
@@ -115,8 +126,5 @@ func (c *newcomer) obstacle(answers []seedAnswer) string {
 		text = "waiting for a node to join; the first node of a cluster is started without --join, or with " +
 			"--create-cluster"
 	}
-	for _, reason := range reasons {
-		text += "; " + reason
-	}
-	return text
+	return strings.Join(append(reasons, text), "; ")
 }

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/config"
@@ -188,6 +189,34 @@ func TestCreateCluster(t *testing.T) {
 		stop()
 		ps.start(seed3)
 		a.waits(t, "has reported cluster")
+	})
+}
+
+// TestMissingSeedIsNamed: with the third of three new nodes absent, the others told clients only that they had not
+// joined, and their logs had the cause last, behind the names of functions.
+func TestMissingSeedIsNamed(t *testing.T) {
+	withPods(t, "the third", func(t *testing.T, ps *pods) {
+		const missing = seed3 + " does not answer (connection refused); "
+		for _, p := range []*pod{ps.start(seed1), ps.start(seed2)} {
+			p.waits(t, missing)
+			if _, text := p.get(t, "/readyz"); strings.Contains(text, "wire.") {
+				t.Errorf("/readyz of %s: %s", p.IP, text)
+			}
+		}
+		keyFile := filepath.Join(t.TempDir(), "key")
+		require.NoError(t, ps.key.Create(keyFile))
+		_, err := client.Open(t.Context(), client.Config{
+			Addrs: []string{seed1, seed2, seed3}, KeyFile: keyFile, Network: ps.net.Host("10.0.1.1"),
+		})
+		for _, line := range []string{
+			seed1 + ": the node has not joined a cluster yet: " + missing + "waiting to create the cluster",
+			seed2 + ": the node has not joined a cluster yet: " + missing,
+			seed3 + " does not answer",
+		} {
+			if !errors.Is(err, eggs.Unavailable) || !strings.Contains(err.Error(), "\n  "+line) {
+				t.Errorf("%v\nlacks the line %s", err, line)
+			}
+		}
 	})
 }
 
