@@ -266,3 +266,14 @@ func TestNoPacketsBeforeSelf(t *testing.T) {
 		}
 	})
 }
+
+// TestPingsForPredecessorAreNotLogged: a reinstalled node logged each probe for the node that had its address.
+func TestPingsForPredecessorAreNotLogged(t *testing.T) {
+	var out strings.Builder
+	l := newBridge(slog.New(slog.NewTextHandler(&out, nil))).logger()
+	l.Print("[WARN] memberlist: Got ping for unexpected node 'a' from=10.0.0.1:3447")
+	l.Print("[WARN] memberlist: another warning")
+	if got := out.String(); strings.Contains(got, "ping") || !strings.Contains(got, "another warning") {
+		t.Errorf("the log has\n%s", got)
+	}
+}

@@ -43,6 +43,8 @@ var levels = []struct {
 }{
 	{[]byte("[DEBUG] memberlist: "), slog.LevelDebug - 4},
 	{[]byte("[INFO] memberlist: "), slog.LevelDebug},
+	// Members keep probing a node that had this address. Package raftgroup reports that once.
+	{[]byte("[WARN] memberlist: Got ping for unexpected node"), slog.LevelDebug},
 	{[]byte("[WARN] memberlist: "), slog.LevelInfo},
 	{[]byte("[ERR] memberlist: "), slog.LevelInfo},
 }
@@ -60,8 +62,9 @@ func (b *bridge) Write(p []byte) (int, error) {
 	}
 	level, text := slog.LevelInfo, p
 	for _, l := range levels {
-		if rest, ok := bytes.CutPrefix(p, l.mark); ok {
-			level, text = l.level, rest
+		if bytes.HasPrefix(p, l.mark) {
+			level = l.level
+			_, text, _ = bytes.Cut(p, []byte("memberlist: "))
 			break
 		}
 	}

@@ -116,8 +116,7 @@ func (c *Conn) hello(ctx context.Context, r *frameReader, d DialConfig) error {
 			d.WantCluster, eggs.ClusterID(peer.Cluster)))
 	}
 	if d.WantNode != 0 && peer.Node != uint64(d.WantNode) {
-		return eggs.E("wire.Hello", eggs.WrongCluster, fmt.Sprintf("node %s was meant, %s answers",
-			d.WantNode, eggs.NodeID(peer.Node)))
+		return OtherNodeError{Meant: d.WantNode, Found: eggs.NodeID(peer.Node)}
 	}
 	if !stop() {
 		return ctx.Err()

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -168,6 +169,32 @@ func TestGreetingMustAgreeWithTLS(t *testing.T) {
 		w, err := parseGreeting(f.body)
 		if err != nil || !strings.Contains(w.refusal, "says that it is") {
 			t.Errorf("welcome %+v, %v", w, err)
+		}
+	})
+}
+
+// TestAddressOfAnotherNode: a reinstalled node logged "wrong cluster" whenever a peer dialed its predecessor.
+func TestAddressOfAnotherNode(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var log bytes.Buffer
+		c := newTestCluster(t, 1, 0, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		c.startAll()
+		for from := range eggs.NodeID(3) {
+			peer := &Host{ctx: t.Context(), cfg: Config{Node: 5 + from, Cluster: testClusterID}}
+			peer.cfg.Dial = func(context.Context, eggs.NodeID) (net.Conn, error) {
+				a, b := net.Pipe()
+				go c.nodes[0].host.Serve(b, peer.cfg.Node)
+				return a, nil
+			}
+			_, _, _, err := peer.dial(9, false)
+			if !errors.Is(err, eggs.WrongCluster) || strings.Contains(err.Error(), "wrong cluster") {
+				t.Errorf("the peer gets: %v", err)
+			}
+		}
+		c.nodes[0].stop()
+		got := log.String()
+		if strings.Count(got, "another node had this address") != 1 || strings.Contains(got, "wrong cluster") {
+			t.Errorf("the log has\n%s", got)
 		}
 	})
 }

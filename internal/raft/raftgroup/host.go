@@ -39,6 +39,7 @@ type Host struct {
 
 	sending, receiving snapshotSlots
 	oversized          oversized
+	predecessors       sync.Map // by id, the members that peers have dialed at this node's address
 
 	draining         atomic.Bool                // this node gives its leaderships away, and takes none
 	preferredLeaders [eggs.Groups]atomic.Uint64 // see Prefer

@@ -130,6 +130,9 @@ const refusalLogInterval = 10 * time.Minute
 
 // logRefusal logs why a node of the cluster does not accept us: once for each reason, and periodically after that.
 func (p *peer) logRefusal(err error) {
+	if p.host.notePredecessor(err) {
+		return
+	}
 	p.host.mu.Lock()
 	wanted := p.host.wanted[p.id]
 	p.host.mu.Unlock()
