@@ -32,6 +32,22 @@ func TestStatusNamesHosts(t *testing.T) {
 	}
 }
 
+// TestStatusOfFullCluster: the first line said only "unavailable", although files could be read and deleted.
+func TestStatusOfFullCluster(t *testing.T) {
+	full, down := &wire.Problem{Code: "writes-fail", Unavailable: true}, &wire.Problem{Code: "node-down"}
+	for want, problems := range map[string][]*wire.Problem{
+		" is unavailable for writing, but reading and deleting work\n": {full, down},
+		" is unavailable\n": {full, {Code: "files-unavailable", Unavailable: true}},
+	} {
+		st := &client.ClusterStatus{Health: client.Unavailable, Routes: &wire.Routes{}, Problems: problems}
+		var out strings.Builder
+		require.NoError(t, printStatus(&out, st, nil))
+		if value := statusJSON(st, nil).Health; !strings.Contains(out.String(), want) || value != "unavailable" {
+			t.Errorf("the JSON has %q, and status printed\n%s", value, &out)
+		}
+	}
+}
+
 // TestClientsReport: a list that may be incomplete says which nodes are missing, and is not a success.
 func TestClientsReport(t *testing.T) {
 	r := clientsReportOf(

@@ -213,7 +213,7 @@ func statusNodes(st *client.ClusterStatus) []statusNode {
 
 func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]string) error {
 	r, hosts := statusJSON(st, paths), display.Hosts(st.Hosts())
-	fmt.Fprintf(out, "cluster %s is %s\n", r.Cluster, r.Health)
+	fmt.Fprintf(out, "cluster %s is %s\n", r.Cluster, health.StateText(st.Health, st.Problems))
 	for _, p := range r.Problems {
 		fmt.Fprintf(out, "  ! %s\n", display.Line(hosts.Annotate(p.What)))
 		if p.Doing != "" {

@@ -20,6 +20,8 @@ import (
 type topReport struct {
 	Health string    `json:"health"`
 	Nodes  []topNode `json:"nodes"`
+
+	state string // Health, as text for people
 }
 
 type topNode struct {
@@ -57,7 +59,7 @@ func topOf(before, after *client.ClusterStatus) topReport {
 		now[n.Id] = n
 	}
 	slow := slowDisks(earlier, after.Nodes)
-	r := topReport{Health: after.Health, Nodes: []topNode{}}
+	r := topReport{Health: after.Health, Nodes: []topNode{}, state: health.StateText(after.Health, after.Problems)}
 	for _, at := range after.Routes.GetNodes() {
 		row := topNode{
 			ID: eggs.NodeID(at.Id).String(), Address: at.Address, State: membership.Liveness(now[at.Id]),
@@ -124,7 +126,7 @@ func slowDisks(before map[uint64]*wire.NodeStatus, nodes []*wire.NodeStatus) map
 }
 
 func (r topReport) print(out io.Writer) error {
-	fmt.Fprintf(out, "the cluster is %s\n\n", r.Health)
+	fmt.Fprintf(out, "the cluster is %s\n\n", r.state)
 	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(w, "NODE\tADDRESS\tSTATE\tQUERIES/s\tP99\tCHANGES/s\tP99\tFAILED/s\tCOMMIT\tREAD/s\t"+
 		"WRITTEN/s\tCLIENTS\t")

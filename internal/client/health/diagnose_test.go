@@ -210,8 +210,8 @@ func TestDiagnosis(t *testing.T) {
 				n.Members[0].State = "alive"
 			}
 		}, Degraded, []string{
-			"node 00000003 at 10.0.0.3:3447 does not answer: timed out → it may have just stopped; if this message " +
-				"stays for a minute, the other nodes can reach it",
+			"node 00000003 at 10.0.0.3:3447 does not answer: timed out → it may have just stopped; if it is not " +
+				"reported as down within a minute, the network path from here to it is broken",
 		}},
 		{"a firewall lets no UDP through to one node", 3, func(s scene) {
 			for _, n := range s.Nodes[:2] {

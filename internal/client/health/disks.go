@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize"
@@ -148,6 +149,24 @@ func (e *diagnosis) narrowSpans() {
 		action, "%d spans of files have fewer blocks than their policy asks for", spans)
 }
 
+// writesFail is the code of the problem that too few disks take blocks for any span.
+const writesFail = "writes-fail"
+
+// OnlyWritesFail reports whether a cluster is unavailable for no other reason than that new blocks can't be written.
+func OnlyWritesFail(problems []*wire.Problem) bool {
+	stopsWrites := func(p *wire.Problem) bool { return p.Code == writesFail }
+	stopsMore := func(p *wire.Problem) bool { return p.Unavailable && !stopsWrites(p) }
+	return slices.ContainsFunc(problems, stopsWrites) && !slices.ContainsFunc(problems, stopsMore)
+}
+
+// StateText returns a cluster's state for people, with what still works on a full cluster.
+func StateText(state string, problems []*wire.Problem) string {
+	if OnlyWritesFail(problems) {
+		return state + " for writing, but reading and deleting work"
+	}
+	return state
+}
+
 // diskSpace reports when fewer disks have free space than the span policy needs.
 func (e *diagnosis) diskSpace() {
 	span := e.spanPolicy()
@@ -174,7 +193,7 @@ func (e *diagnosis) diskSpace() {
 			}
 			over = "files over " + humanize.IBytes(uint64(smaller.MaxSize))
 		}
-		e.problem(ofCluster("writes-fail"), true, short.remedy(), "%s can't be written: %s", over, e.diskShortage)
+		e.problem(ofCluster(writesFail), true, short.remedy(), "%s can't be written: %s", over, e.diskShortage)
 		return
 	}
 }

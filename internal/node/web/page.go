@@ -160,6 +160,9 @@ func (l *model) problems(p *page) {
 	}
 	if len(all) > 0 {
 		p.Main, p.Reason = &all[0], all[0].What[0]
+		if health.OnlyWritesFail(l.st.Problems) {
+			p.Reason += "; reading and deleting work"
+		}
 		all[0].What = all[0].What[1:]
 		all = all[1:]
 	} else {

@@ -208,6 +208,15 @@ func TestHealthy(t *testing.T) {
 		"nodes report metrics at the end of each minute")
 }
 
+// TestFullClusterOnPage: the page called a full cluster unavailable, and nothing more.
+func TestFullClusterOnPage(t *testing.T) {
+	st := leaving()
+	st.Health = client.Unavailable
+	st.Problems = []*wire.Problem{{Code: "writes-fail", Unavailable: true, What: "files need disks"}}
+	page := ask(serverOf(shows{st: st}), "/", t.Context()).Body.String()
+	inOrder(t, page, "The cluster is unavailable: files need disks; reading and deleting work")
+}
+
 func BenchmarkLargePage(b *testing.B) {
 	now := time.Now()
 	st := large(now)
