@@ -34,6 +34,18 @@ func TestDuRetained(t *testing.T) {
 	s.run(exitOK, "du --retained -s", "PATH 100 B 0 B 50 B /")
 }
 
+// TestPurgeSaysWhatItCounts: gc announced the loss of more than df showed in all, since versions shared their blocks.
+func TestPurgeSaysWhatItCounts(t *testing.T) {
+	s := newCommandScript(t)
+	memcluster.Put(t, s.c, eggs.Root, "f", 2<<20)
+	for range 3 {
+		s.run(exitOK, "cp /f /copy")
+		s.run(exitOK, "mv /copy /f")
+	}
+	s.run(exitOK, "df", "PATH 2.0 MiB", "0 B disks")
+	s.run(exitOK, "gc --now --yes /", "6.0 MiB can't be restored after this that size counts each file and version in full")
+}
+
 func TestOwnersAndAccessTimes(t *testing.T) {
 	s := newCommandScript(t)
 	dir := memcluster.Mkdir(t, s.c, eggs.Root, "d")

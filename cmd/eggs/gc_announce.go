@@ -29,6 +29,10 @@ func (o *options) announcePurge(r *space.Report) (found bool) {
 		loss += " and " + display.Count(r.DeletedDirs, "directory")
 	}
 	o.say("%s can't be restored after this", loss)
+	if r.Deleted.Bytes > 0 {
+		o.say("that size counts each file and version in full, also what it shares with others, so less space may " +
+			"be freed; 'eggs df' leaves out what a version shares with the next one")
+	}
 	return true
 }
 
