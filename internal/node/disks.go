@@ -133,10 +133,13 @@ func (s *diskSet) watch(ctx context.Context) {
 		if err := s.openLate(ctx); err != nil {
 			s.log.Warn("cannot record a disk that appeared", "err", err)
 		}
-		shareSpace(s.blocks, s.id, s.gossip.View(), s.facts())
+		s.shareSpace()
 		s.resolveConflicts(ctx, reported)
 	}
 }
+
+// shareSpace divides the space of shared file systems among the disks that are known now.
+func (s *diskSet) shareSpace() { shareSpace(s.blocks, s.id, s.gossip.View(), s.facts()) }
 
 // openLate tries again to open the configured disks that are missing or have failed. It leaves copies alone, which
 // must not replace their originals just because those are down.

@@ -13,6 +13,7 @@ import (
 	"eggsfs/gossip"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/raft/raftgroup"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -162,6 +163,27 @@ func TestSpaceIsCountedOnce(t *testing.T) {
 	}
 	if retired := got[1]; retired.Capacity != 0 || retired.Free != 0 || retired.Volume != 0 {
 		t.Errorf("a retired disk is announced as %+v", retired)
+	}
+}
+
+// TestStatusSharesSpaceAtOnce: until its next look at the disks, a node's status had all of a drive that it shared with
+// a node that had just joined.
+func TestStatusSharesSpaceAtOnce(t *testing.T) {
+	needs.Time(t)
+	n := startNode(t, Config{BlockServices: 1})
+	whole := n.NodeStatus().Disks[0].Capacity
+	other, err := Start(Config{
+		Data: t.TempDir(), Listen: "127.0.0.1:0", HTTP: "off", Reserve: 1 << 20, BlockServices: 1,
+		Join: []string{n.Addr()}, KeyFile: n.dir.Identity().KeyFile,
+	})
+	require.NoError(t, err)
+	t.Cleanup(other.Close)
+	wait.Until(t, "gossip has the other's disk", func() bool {
+		seen, ok := n.gossip.View().Node(other.id)
+		return ok && len(seen.Disks) == 1 && seen.Disks[0].Volume != 0
+	})
+	if share := n.NodeStatus().Disks[0].Capacity; math.Round(float64(whole)/float64(share)) != 2 {
+		t.Errorf("the node reports %d of %d bytes, want half", share, whole)
 	}
 }
 
