@@ -239,6 +239,28 @@ func TestNamedSnapshotMount(t *testing.T) {
 	require.NoError(t, syscall.Statfs(dir, new(syscall.Statfs_t)))
 }
 
+// TestContraryOptions: mount(8) turns allow_suid,nosuid around, and set-user-id programs were honoured without a word.
+func TestContraryOptions(t *testing.T) {
+	needs.Mount(t)
+	for options, want := range map[string]string{
+		"nosuid,allow_suid": "allow_suid is in effect, and nosuid is ignored",
+		"allow_dev,nodev":   "nodev is in effect, and allow_dev is ignored",
+		"nodev,allow_suid":  "",
+	} {
+		dir, log := t.TempDir(), filepath.Join(t.TempDir(), "log")
+		if code, out := eggsfuse(t, "memory", "mount.eggs", "host:1", dir, "-o", options+",log_file="+log); code != 0 {
+			t.Fatalf("%d %q", code, out)
+		}
+		require.NoError(t, syscall.Unmount(dir, 0))
+		waitExited(t, dir)
+		text, err := os.ReadFile(log)
+		require.NoError(t, err)
+		if got := string(text); !strings.Contains(got, want) || strings.Contains(got, "contrary") != (want != "") {
+			t.Errorf("-o %s logs\n%s", options, got)
+		}
+	}
+}
+
 // mount(8) starts the program by other names, with other words.
 func TestMountHelper(t *testing.T) {
 	needs.Mount(t)

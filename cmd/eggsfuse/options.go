@@ -78,6 +78,25 @@ func (s *settings) option(f *pflag.FlagSet, word string) error {
 	return nil
 }
 
+// contraryOptions says which option has won where allow_suid or allow_dev is given with its opposite. The last one
+// wins, but the user can't tell which that is: mount(8) moves the options that it knows to the front.
+func (s *settings) contraryOptions(f *pflag.FlagSet) (all []string) {
+	for _, o := range []struct {
+		name    string
+		allowed bool
+	}{{"suid", s.mount.Suid}, {"dev", s.mount.Dev}} {
+		if !f.Changed("allow-"+o.name) || !slices.Contains(s.words, "no"+o.name) {
+			continue
+		}
+		winner, loser := "no"+o.name, "allow_"+o.name
+		if o.allowed {
+			winner, loser = loser, winner
+		}
+		all = append(all, fmt.Sprintf("contrary options: %s is in effect, and %s is ignored", winner, loser))
+	}
+	return all
+}
+
 // checkEffects refuses flags and options that would have no effect on a new mount.
 func (s *settings) checkEffects(f *pflag.FlagSet) error {
 	m := &s.mount
