@@ -121,6 +121,7 @@ func (o *options) putAll(
 	}
 	defer done()
 	put.Options, put.Count = opts, o.onTerminal() && !f.dryRun
+	put.AwaitDir = o.awaitDirs(ctx, c, sources...)
 	early, err := o.runCopy(ctx, f, len(sources), put.Run)
 	if early {
 		o.sayHowToResume("put", f, sources, p, put.IntoDir)
@@ -149,6 +150,7 @@ func (o *options) getAll(
 	}
 	defer done()
 	get.Options = opts
+	get.AwaitDir = o.awaitDirs(ctx, c, local)
 	early, err := o.runCopy(ctx, f, len(sources), get.Run)
 	if early && !errors.Is(err, client.ErrSnapshotRemoved) {
 		command := "get"

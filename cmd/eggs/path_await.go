@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,6 +56,21 @@ func (o *options) awaitLocal(ctx context.Context, paths []string) error {
 	return r.awaitKernel(ctx, paths)
 }
 
+// awaitDirs returns transfer.Options.AwaitDir for a copy, or nil if none of its local paths is on a mount.
+func (o *options) awaitDirs(ctx context.Context, c *client.Client, paths ...string) func(string) error {
+	r := &resolver{table: mountpath.Read(mountTable)}
+	if len(r.table) == 0 || !slices.ContainsFunc(paths, func(p string) bool { return keyless.OnMount(r.table, p) }) {
+		return nil
+	}
+	r.open = func() (*client.Client, []string, error) { return c, strings.Split(o.cluster, ","), nil }
+	var mu sync.Mutex
+	return func(dir string) error {
+		mu.Lock()
+		defer mu.Unlock()
+		return r.awaitKernel(ctx, []string{dir})
+	}
+}
+
 // awaitKernel returns when the kernel finds the same directories as the cluster along some local paths. It fails with
 // errOutdatedName after kernelWait.
 func (r *resolver) awaitKernel(ctx context.Context, paths []string) error {
@@ -93,8 +110,8 @@ func (r *resolver) kernelAgrees(ctx context.Context, p string) (bool, error) {
 		switch err := unix.Stat(local, &st); {
 		case err != nil && err != unix.ENOENT && err != unix.ENOTDIR: // the command reports it
 			return true, nil
-		case next == nil:
-			return err != nil, nil
+		case next == nil: // the links in /proc lead elsewhere than their text
+			return err != nil || !keyless.OnMount(r.table, local), nil
 		case next.id != 0 && next.id.Ino() != st.Ino:
 			return false, nil
 		}

@@ -258,6 +258,19 @@ func TestOutdatedNamesOfKernel(t *testing.T) {
 	s.run(exitOK, "get -r --delete /upload/. "+name)
 	s.run(exitOK, "stat "+old+"/precious /home/"+name+"/other")
 
+	for _, line := range []string{"get -r --delete /@/@ .", "get -r /@/. ."} { // the name is below the argument
+		name, old = replaced()
+		s.run(exitOK, "put -r "+localTree(t, name+"/other")+" /"+name)
+		s.run(exitOK, strings.ReplaceAll(line, "@", name))
+		s.run(exitOK, "stat "+old+"/precious /home/"+name+"/other")
+	}
+
+	removed, err := os.Open(t.TempDir()) // the text of its link in /proc leads nowhere
+	require.NoError(t, err)
+	defer removed.Close()
+	require.NoError(t, os.Remove(removed.Name()))
+	s.run(exitOK, fmt.Sprintf("put -r /proc/self/fd/%d/. /upload", removed.Fd()))
+
 	name, _ = replaced()
 	s.run(exitOK, "put -r "+name+" /copy")
 	s.run(exitNotFound, "stat /copy/precious")

@@ -97,7 +97,7 @@ func (t *Get) resolve(p string) (plan, error) {
 // openRoot opens root, which is the same for all sources. A symlink on the command line is followed.
 func (t *Get) openRoot(dir string) (err error) {
 	if t.root == nil {
-		side := &machine{preserve: t.Preserve}
+		side := &machine{preserve: t.Preserve, awaitDir: t.AwaitDir}
 		t.root, err = side.open(unix.AT_FDCWD, dir, dir, 0)
 		side.root = t.root
 	}

@@ -21,7 +21,11 @@ func (n *localNode) mkdir(_ context.Context, name string, like *attrs) (node, bo
 	if err != nil && err != unix.EEXIST {
 		return nil, false, pathError("mkdir", n.pathOf(name), err)
 	}
-	dir, openErr := n.child(name)
+	open := n.child
+	if err == unix.EEXIST {
+		open = n.existing
+	}
+	dir, openErr := open(name)
 	if openErr != nil {
 		return nil, false, openErr
 	}

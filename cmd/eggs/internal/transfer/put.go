@@ -85,7 +85,7 @@ func (t *Put) resolve(from string) (plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	source := (&machine{preserve: t.Preserve, source: true}).named(from, st.IsDir())
+	source := (&machine{preserve: t.Preserve, source: true, awaitDir: t.AwaitDir}).named(from, st.IsDir())
 	id := dir.ID
 	return func(s *cluster) job { return job{source, s.node(&client.Attr{ID: id}, p), name} }, nil
 }
