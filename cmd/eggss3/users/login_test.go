@@ -115,7 +115,7 @@ func TestChangesOfGroups(t *testing.T) {
 	m.has("[100 3001 3002]")
 	m.set("group", "")
 	m.fails(eggs.Unavailable, "forget-group 3001 3002 ")
-	if changed, err := New(m.c, "/").ForgetGroups(t.Context(), []uint32{3001}); err != nil || changed != 1 {
+	if changed, err := New(m.c, "/").ForgetGroup(t.Context(), 3001); err != nil || changed != 1 {
 		t.Errorf("%d records have changed, %v", changed, err)
 	}
 	m.fails(eggs.Unavailable, "forget-group 3002 ")
