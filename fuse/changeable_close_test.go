@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -15,6 +16,8 @@ import (
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
+	"eggsfs/internal/testing/seed"
 )
 
 // TestCloseBesideLogger: close(2) publishes a line though another program keeps the log open. The line was on this
@@ -59,6 +62,50 @@ func TestLongLines(t *testing.T) {
 		( for i in $(seq $n); do printf '%0700d\n' $p >> "$m/log" || exit 1; done ) & done; done
 		for j in $(jobs -p); do wait $j; done
 		test $(grep -cE '^0{699}[123]$' log) = $((6 * n)); cmp log "$O/log"`)
+}
+
+// TestRandomAppends: each record is whole and there once, while jobs on two mounts append them. A job's children share
+// its descriptor, or open their own. Some records cross a page boundary, and many end at one. A child's exit published
+// the first part of a sibling's record.
+func TestRandomAppends(t *testing.T) {
+	needs.Time(t)
+	if inOwnProcess(t) {
+		return
+	}
+	r := newChangeable(t, func(c *Config) { c.test.pollInterval = 50 * time.Millisecond })
+	rng := seed.Rand(t, 0)
+	const children, records = 100, 5
+	for round, unit := range []int{1, 512, 1} {
+		name, script := fmt.Sprint("log", round), ""
+		want := map[string]int{}
+		r.sh(": > " + name)
+		for job := range 4 {
+			sizes := ""
+			for child := range children {
+				size := (512 + rng.IntN(3000)) / unit * unit
+				sizes += fmt.Sprint(" ", job*children+child+1, " ", size-1)
+				want[fmt.Sprintf("%0*d\n", size-1, job*children+child+1)] = records
+			}
+			log, own := fmt.Sprintf(`"$%s/%s"`, []string{"D", "O"}[job%2], name), ""
+			if job == 0 && rng.IntN(2) == 0 {
+				own = ">> " + log
+			}
+			child := fmt.Sprintf(`for i in %s; do printf "%%0$1d\n" $0; done %s`, strings.Repeat("x ", records), own)
+			script += fmt.Sprintf("echo %s | xargs -n2 -P4 sh -c '%s' >> %s &\n", sizes, child, log)
+		}
+		r.sh(script + "wait")
+		text, err := os.ReadFile(r.other(name))
+		r.ok(err)
+		got := map[string]int{}
+		for line := range strings.Lines(string(text)) {
+			got[line]++
+		}
+		for line, n := range want {
+			if got[line] != n {
+				t.Fatalf("%s has %d of the %d records of child %s", name, got[line], n, strings.TrimLeft(line, "0"))
+			}
+		}
+	}
 }
 
 // TestReadsWhatStatSays: a program that asks for a file's size finds so many bytes, while another mount appends without

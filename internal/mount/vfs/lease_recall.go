@@ -90,9 +90,9 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 		return eggs.Busy
 	}
 	wanted := pagecache.Range{From: q.Start, To: q.End}
-	for start := time.Now(); f.awaitsLineEnd(nil, start) || f.awaitsRestOfWrite(wanted, start); {
-		pause(&f.io)
-	}
+	f.pauseForWrite(func(start time.Time) bool {
+		return f.awaitsLineEnd(origin{}, start) || f.awaitsRestOfWrite(wanted, start)
+	})
 	mayReplace := f.state.unpublished() || f.writers.Any((*Handle).hasEmptied)
 	if q.Mode == writelease.Replace && !f.lease.Is(leasing.InPlace) && mayReplace {
 		l.Restrict(q, 0)

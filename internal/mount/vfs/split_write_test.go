@@ -39,8 +39,8 @@ func (m *testFS) pollBetween(flags uint32, first string, rest func(write func(st
 	<-done
 }
 
-// TestPollDuringSplitWrite: a poll does not publish the first request of a write(2) alone, and postpones a file whose
-// last write really ends at a page boundary only if that is an append, and only once.
+// TestPollDuringSplitWrite: a poll does not publish the first request of a write(2) alone, and does not postpone a file
+// whose last write really ends at a page boundary.
 func TestPollDuringSplitWrite(t *testing.T) {
 	toBoundary := strings.Repeat("a", os.Getpagesize()-len("one\n"))
 	for name, flags := range map[string]uint32{"O_APPEND": toAppend, "no O_APPEND": unix.O_WRONLY} {
@@ -53,10 +53,6 @@ func TestPollDuringSplitWrite(t *testing.T) {
 		t.Run(name+", not split", func(t *testing.T) {
 			runChangeable(t, func(m *testFS) {
 				m.pollBetween(flags, toBoundary, func(func(string)) {})
-				if flags == toAppend {
-					time.Sleep(pollInterval)
-					m.Poll()
-				}
 				m.published("out", "one\n"+toBoundary)
 			})
 		})
@@ -72,19 +68,75 @@ func TestPollDuringSplitWrite(t *testing.T) {
 	}
 }
 
-// TestPollDuringSlowAppend: on an overloaded machine, a poll published the first request of an append whose second one
-// took longer than splitWriteTime. Another mount's lines then came between them.
-func TestPollDuringSlowAppend(t *testing.T) {
-	runChangeable(t, func(m *testFS) {
-		first := strings.Repeat("a", os.Getpagesize()-len("one\n"))
-		m.pollBetween(toAppend, first, func(write func(string)) {
-			time.Sleep(3 * splitWriteTime)
-			m.published("out", "one\n")
-			write("b\n")
+// TestSlowLogAppears: a log whose bursts all ended at a page boundary was never published, since each poll took the
+// last record for the first part of a write(2).
+func TestSlowLogAppears(t *testing.T) {
+	record := strings.Repeat("a", os.Getpagesize()/8)
+	for _, every := range []time.Duration{300 * time.Millisecond, 990 * time.Millisecond, 2 * time.Second} {
+		t.Run(every.String(), func(t *testing.T) {
+			runChangeable(t, func(m *testFS) {
+				h, off := m.open("log", toAppend), int64(0)
+				burst := func() {
+					for range 8 {
+						m.ok(h.Write(Caller{}, []byte(record), off, toAppend, false))
+						off += int64(len(record))
+					}
+				}
+				burst()
+				var poll sync.WaitGroup
+				poll.Go(m.Poll)
+				for range 2 * splitWriteTime / every {
+					time.Sleep(every)
+					burst()
+				}
+				poll.Wait()
+				if h.file.info().id == 0 {
+					m.t.Error("the poll has published nothing")
+				}
+			})
 		})
-		m.Poll()
-		m.published("out", "one\n"+first+"b\n")
-	})
+	}
+}
+
+// twoProcesses has the threads 10 to 19 in one process, and 20 to 29 in another.
+type twoProcesses struct {
+	blind
+	gone bool
+}
+
+func (twoProcesses) ProcessOf(thread uint32) uint32 { return thread - thread%10 }
+func (twoProcesses) SameProcess(a, b uint32) bool   { return a/10 == b/10 }
+func (p twoProcesses) Gone(uint32) bool             { return p.gone }
+
+// TestCloseOfSharedHandle: children share their parent's handle, and the exit of one published half of another's line.
+// No close waits for its own process, or for one that has ended.
+func TestCloseOfSharedHandle(t *testing.T) {
+	for name, c := range map[string]struct {
+		writer, closer uint32
+		gone           bool
+		waits          time.Duration
+	}{
+		"a sibling":             {writer: 10, closer: 20, waits: splitWriteTime},
+		"the writer":            {writer: 10, closer: 10},
+		"another thread":        {writer: 11, closer: 12},
+		"after the writer":      {writer: 10, closer: 20, gone: true},
+		"another pid namespace": {waits: unknownCloserTime},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runChangeable(t, func(m *testFS) {
+				m.procs = twoProcesses{gone: c.gone}
+				m.appendLine("log", "one\n")
+				h, first := m.open("log", toAppend), strings.Repeat("a", os.Getpagesize()-len("one\n"))
+				m.ok(h.Write(Caller{PID: c.writer}, []byte(first), int64(len("one\n")), toAppend, false))
+				start := time.Now()
+				m.ok(h.Flush(Caller{PID: c.closer}, 0))
+				if waited := time.Since(start); waited < c.waits || waited > c.waits+fewRequests {
+					m.t.Errorf("the close has waited for %v, want %v", waited, c.waits)
+				}
+				m.published("log", "one\n"+first)
+			})
+		})
+	}
 }
 
 // TestCloseDuringStalledAppend: another program's close does not publish half of a line whose second request has been
