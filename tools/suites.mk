@@ -2,7 +2,7 @@
 
 # What the sharing workloads of the fault harness run.
 NEEDS_SHARING := tools/needs.sh fusermount3 ip nft git && \
-  { /usr/bin/python3 -c 'import filelock' 2>/dev/null || tools/needs.sh python3-filelock; }
+  tools/needs.sh python3-filelock
 
 .PHONY: jepsen sim bench long upgrade kubernetes-test guards mutants fuzz $(SUITES)
 
@@ -273,12 +273,12 @@ long-e2e: needs #- copy whole trees in, kill nodes, compare byte by byte, remove
 
 long-programs: needs #- git, SQLite, editors, numpy and others change files on a mount, in place (2 minutes, as root)
 	@tools/needs.sh git sqlite3 vim emacs nano expect gcc rsync scp gfortran /usr/lib/openssh/sftp-server
-	@/usr/bin/python3 -c 'import h5py, numpy' 2>/dev/null || tools/needs.sh python3-h5py python3-numpy
+	@tools/needs.sh python3-h5py python3-numpy
 	$(GO) test -tags programs ./fuse -run TestPrograms -count=1 -timeout=1800s -v
 
 long-samba: needs #- SMB clients use a mount through smbd, with the share of docs/guide/samba.md (a minute, as root)
 	@tools/needs.sh smbd smbclient setfacl
-	@/usr/bin/python3 -c 'import impacket' 2>/dev/null || tools/needs.sh python3-impacket
+	@tools/needs.sh python3-impacket
 	$(GO) test -tags programs ./fuse -run TestSamba -count=1 -timeout=1800s -v
 
 long-object-store: build #- copy a tree to an S3 gateway with eggs-rclone and restic, interrupt it, and restore it (4 minutes, as root)

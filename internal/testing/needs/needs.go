@@ -73,6 +73,13 @@ func Programs(t testing.TB, names ...string) {
 	}
 }
 
+// PythonModule marks a test that imports a module in Debian's Python, /usr/bin/python3.
+func PythonModule(t testing.TB, name string) {
+	t.Helper()
+	Programs(t, "/usr/bin/python3")
+	skipUnless(t, exec.Command("/usr/bin/python3", "-c", "import "+name).Run() == nil, "the package python3-"+name)
+}
+
 // skipUnless gives the reason in the form that `make test` counts.
 func skipUnless(t testing.TB, available bool, what string) {
 	t.Helper()
