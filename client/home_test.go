@@ -9,6 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -85,6 +86,8 @@ func TestHomeKeepsItsShard(t *testing.T) {
 // TestMkdirsLeaveRegistrations: a burst of mkdirs in a home does not use up the client's registrations in that shard,
 // for which its next create would have to wait.
 func TestMkdirsLeaveRegistrations(t *testing.T) {
+	defer func(v uint32) { wire.MaxVersion = v }(wire.MaxVersion)
+	wire.MaxVersion = wire.ManyRegistrationsVersion - 1 // its limit is wire.MaxRegistrations
 	bubble.Run(t, func(t *testing.T) {
 		w, admin := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		setShards(t, admin, eggs.Root, true)
@@ -95,6 +98,44 @@ func TestMkdirsLeaveRegistrations(t *testing.T) {
 		must(t, err)
 		if n := len(all); n < wire.MaxRegistrations/4 || n > wire.MaxRegistrations*3/4 {
 			t.Errorf("the client has %d of %d registrations", n, wire.MaxRegistrations)
+		}
+	})
+}
+
+// TestManyDirectoriesInHome: a client could write or lock in only 1,024 directories of a home, and have 4,096 new files
+// open. It keeps its files and locks in 10,000 through a failover, beyond the time after which a silent one is evicted.
+func TestManyDirectoriesInHome(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w, other := newCluster(t, memcluster.Config{Network: inMemory(t)})
+		setShards(t, other, eggs.Root, true)
+		home := mkdir(t, other, eggs.Root, "anna")
+		c := w.ClientWith(client.Options{Lease: true})
+		locks := func(c *client.Client, dir eggs.InodeID) bool {
+			conflict, err := c.SetLocks(bg, dir, "part", client.Fcntl, []client.LockRange{wholeFile})
+			must(t, err)
+			return conflict == nil
+		}
+		dirs := make([]eggs.InodeID, seed.Sample(t, 4200, 10_000))
+		writers := make([]client.Writer, len(dirs))
+		for i := range dirs {
+			dirs[i] = mkdir(t, c, home, fmt.Sprint(i))
+			if dirs[i].Shard() != home.Shard() || !locks(c, dirs[i]) {
+				t.Fatalf("directory %d is not locked in the home's shard", i)
+			}
+			var err error
+			writers[i], err = c.Create(bg, dirs[i], "part", exclusively)
+			must(t, err)
+		}
+		time.Sleep(idle)
+		g := home.Shard().Group()
+		w.Elect(g, (w.Leader(g)+1)%len(w.Nodes))
+		time.Sleep(wire.RegistrationOverdue + wire.HeartbeatInterval)
+		for i, dir := range dirs {
+			if locks(other, dir) {
+				t.Fatalf("another client has got the lock in directory %d", i)
+			}
+			must(t, c.CheckLocks(bg, dir))
+			mustClose(t, writers[i])
 		}
 	})
 }

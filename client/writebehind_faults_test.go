@@ -183,6 +183,8 @@ func TestWriteBehindLockedName(t *testing.T) {
 // TestManyPendingFiles: one shard is unavailable, which delays all batches. Meanwhile another shard gets more files
 // than a session may have unused ids.
 func TestManyPendingFiles(t *testing.T) {
+	defer func(v uint32) { wire.MaxVersion = v }(wire.MaxVersion)
+	wire.MaxVersion = wire.ManyRegistrationsVersion - 1 // its limit is 4,096
 	bubble.Run(t, func(t *testing.T) {
 		x := newWriteBehindTest(t)
 		stuck := x.dir

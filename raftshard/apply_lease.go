@@ -11,9 +11,12 @@ import (
 
 // Limits of what a session has. They bound the work of an entry that ends a session.
 const (
-	// MaxLeased is how many unused ids a session may have. More wastes keys, and ids, of which there are plenty. With
-	// fewer a busy writer asks more often.
+	// MaxLeased is how many ids one verb may lease. Before wire.ManyRegistrationsVersion it is also how many unused ids
+	// a session may have.
 	MaxLeased = 4096
+	// maxUnusedIDs is how many unused ids a session may have. Each new file that is open and has sent no content holds
+	// one, and this allows four such files in each directory of wire.RegistrationLimit.
+	maxUnusedIDs = 65536
 	// MaxReserved is how many names a session may reserve: its unfinished O_EXCL creates.
 	MaxReserved = 4096
 )
@@ -23,12 +26,16 @@ func (a *apply) leaseIDs(v *wire.LeaseIds) (*wire.Result, error) {
 	if v.Count == 0 || v.Count > MaxLeased {
 		return nil, fail(eggs.Invalid, 0, "", fmt.Sprintf("lease 1 to %d ids", MaxLeased))
 	}
+	limit := MaxLeased
+	if a.version() >= wire.ManyRegistrationsVersion {
+		limit = maxUnusedIDs
+	}
 	held := 0
 	prefix := key1(tableLease, a.req.Session)
 	a.tx.Scan(prefix, after(prefix), false, func(_, v []byte) bool { held += len(v) / 2; return true })
-	if held+int(v.Count) > MaxLeased {
+	if held+int(v.Count) > limit {
 		return nil, fail(eggs.TooLarge, 0, "", fmt.Sprintf(
-			"the session has %d unused ids; the limit is %d", held, MaxLeased))
+			"the session has %d unused ids; the limit is %d", held, limit))
 	}
 	ids := make([]uint64, v.Count)
 	var key, page []byte

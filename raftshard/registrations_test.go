@@ -393,9 +393,69 @@ func TestWriteBehindBesideDelegation(t *testing.T) {
 	})
 }
 
+// withReleasedLimit makes the test's shards use the last protocol whose limit is wire.MaxRegistrations.
+func withReleasedLimit(t *testing.T) {
+	newest := wire.MaxVersion
+	t.Cleanup(func() { wire.MaxVersion = newest })
+	wire.MaxVersion = wire.ManyRegistrationsVersion - 1
+}
+
+// TestRegistrationLimitRises: a home took open files in only 1,024 directories. The limit rises with the protocol, and
+// not before. The text of the refusal is the released one, since sessions remember it.
+func TestRegistrationLimitRises(t *testing.T) {
+	withReleasedLimit(t)
+	inBubble(t, func(x *registeredShard, a, _ *registeredClient) {
+		registered := 0
+		for _, limit := range []int{1024, 16384} {
+			for ; registered < limit; registered++ {
+				if _, delegated := x.mkdir(a.client, &wire.Delegate{Number: 1}); !delegated {
+					t.Fatalf("protocol %d refuses registration %d", x.version, registered+1)
+				}
+			}
+			a.number++
+			create := &wire.Verb{Verb: &wire.Verb_Register{Register: &wire.Register{Id: a.id(), Create: true}}}
+			a.sequence++
+			refusal := x.want(eggs.TooLarge, &wire.ShardRequest{
+				Session: a.session, Sequence: a.sequence, Lowest: a.sequence, Client: a.client,
+				Verbs: []*wire.Verb{create},
+			}).Error
+			want := fmt.Sprintf("the client writes or locks in %d directories of this shard; the limit is %[1]d", limit)
+			if refusal.Text != want {
+				t.Errorf("protocol %d refuses with %q, want %q", x.version, refusal.Text, want)
+			}
+			wire.MaxVersion = wire.ManyRegistrationsVersion
+			x.version = wire.ManyRegistrationsVersion
+		}
+		evict := &wire.Verb{Verb: &wire.Verb_Evict{Evict: &wire.Evict{Client: a.client}}}
+		if n := a.do(eggs.Other, evict).GetEvicted().Registrations; int(n) != registered {
+			t.Errorf("an eviction ends %d of %d registrations", n, registered)
+		}
+		a.create(eggs.Other, &wire.Register{})
+	})
+}
+
+// TestUnusedIDsLimitRises: a home took only 4,096 new open files. The limit rises with the protocol, and not before.
+func TestUnusedIDsLimitRises(t *testing.T) {
+	withReleasedLimit(t)
+	inBubble(t, func(x *registeredShard, a, _ *registeredClient) {
+		lease := func(want eggs.Kind, n uint32) {
+			a.do(want, &wire.Verb{Verb: &wire.Verb_LeaseIds{LeaseIds: &wire.LeaseIds{Count: n}}})
+		}
+		lease(eggs.Other, MaxLeased)
+		lease(eggs.TooLarge, 1)
+		wire.MaxVersion = wire.ManyRegistrationsVersion
+		x.version = wire.ManyRegistrationsVersion
+		for range maxUnusedIDs/MaxLeased - 1 {
+			lease(eggs.Other, MaxLeased)
+		}
+		lease(eggs.TooLarge, 1)
+	})
+}
+
 // TestRegistrationLimitIsExact: the cached bound refuses nothing after registrations have ended, and admits nothing
 // after their end was rolled back. A replica without it would decide otherwise.
 func TestRegistrationLimitIsExact(t *testing.T) {
+	withReleasedLimit(t)
 	inBubble(t, func(x *registeredShard, a, _ *registeredClient) {
 		var ends []*wire.Verb
 		for range wire.MaxRegistrations {
@@ -417,6 +477,7 @@ func TestRegistrationLimitIsExact(t *testing.T) {
 
 // TestRegistrationLimits: each limit refuses the request whole, and the listing pages through everything.
 func TestRegistrationLimits(t *testing.T) {
+	withReleasedLimit(t)
 	inBubble(t, func(x *registeredShard, a, b *registeredClient) {
 		first, many := x.dir, &wire.Register{}
 		for i := range wire.MaxRegisteredNames {

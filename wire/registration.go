@@ -17,7 +17,8 @@ const (
 
 // Limits of registrations. A request that exceeds one fails with Kind TooLarge.
 const (
-	// MaxRegistrations is how many registrations a client may have in one shard. Each heartbeat lists them all.
+	// MaxRegistrations is how many registrations a client may have in one shard, before
+	// ManyRegistrationsVersion. See RegistrationLimit.
 	MaxRegistrations = 1024
 	// MaxRegisteredNames is how many names a registration may have reserved, being written and locked, together. One
 	// entry deletes them all when it ends.
@@ -25,3 +26,13 @@ const (
 	// MaxLockRanges is how many ranges a client may have locked in one file. Each change rewrites them all.
 	MaxLockRanges = 1024
 )
+
+// RegistrationLimit returns how many registrations a client may have in one shard, under a protocol version. All
+// directories of a home may be in one shard. The leader reads each registration once a second, the reply to a heartbeat
+// lists them all in about 15 bytes each, and an operator's eviction ends them all in one entry.
+func RegistrationLimit(version uint32) int {
+	if version < ManyRegistrationsVersion {
+		return MaxRegistrations
+	}
+	return 16384
+}
