@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"sync/atomic"
+	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
@@ -20,6 +22,8 @@ type users struct {
 	service   *selfservice.Service // nil: the client is a view
 	refusals  *selfservice.Refusals
 	onlyState bool // directories have no attributes
+
+	limitLogged atomic.Int64 // the last minute in which the limit of open files was logged
 }
 
 var errNoUserPolicy = eggs.E("fuse.setxattr", eggs.Permission, "the mount has the option no_user_policy")
@@ -118,8 +122,17 @@ func (f *fileSystem) noteRefusal(in *gofuse.InHeader, call, name string, err err
 	if p != "" {
 		p = path.Join(p, name)
 	}
+	if reason == mountctl.OpenFiles && f.users.mayLogLimit() {
+		f.log.Warn("too many files are open for writing or locked in one shard", "call", call, "path", p, "err", err)
+	}
 	f.users.refusals.Add(in.Uid, mountctl.Refusal{Call: call, Path: []byte(p), Linked: linked, Reason: reason}, err)
 	return err
+}
+
+// mayLogLimit reports true once in each minute, so that a program that retries does not flood the log.
+func (u *users) mayLogLimit() bool {
+	minute := time.Now().Unix() / 60
+	return u.limitLogged.Swap(minute) != minute
 }
 
 // pathOf is vfs.FS.PathOf that also knows the nodes of past times.

@@ -186,6 +186,8 @@ func remedyOf(r mountctl.Refusal) string {
 		return "a quota is full: see what is left with 'eggs df " + dir + "', or ask your administrator for more"
 	case r.Reason == mountctl.NoSpace:
 		return "the cluster or this machine's disk is full: tell your administrator"
+	case r.Reason == mountctl.OpenFiles:
+		return "too many files are open for writing or locked in this part of the mount: close some"
 	case r.Reason == mountctl.PastTime:
 		return "ask the file's owner to restore it, or try a named snapshot: ls .snapshot"
 	case r.Reason == mountctl.ReadOnly:

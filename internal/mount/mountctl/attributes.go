@@ -88,8 +88,9 @@ const (
 	NoSpace   Reason = "no-space"
 	PastTime  Reason = "past-time"
 	Denied    Reason = "denied"
-	Lost      Reason = "lost"      // a change that a program had made was lost, or not published
-	MoreLost  Reason = "more-lost" // it stands for Count older losses, for which the list has no space
+	OpenFiles Reason = "open-files" // the mount writes or locks too many files in one shard
+	Lost      Reason = "lost"       // a change that a program had made was lost, or not published
+	MoreLost  Reason = "more-lost"  // it stands for Count older losses, for which the list has no space
 )
 
 // Refusal is a system call that the mount has refused, or a change that it has lost.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -42,6 +43,10 @@ func NewRefusals() *Refusals {
 	}
 }
 
+// openFilesLimit matches a shard's refusal of one more registration, or of ids for more new files. The texts are part
+// of the protocol.
+var openFilesLimit = regexp.MustCompile(`(directories of this shard|unused ids); the limit is \d+$`)
+
 // ReasonOf classifies an error. It returns "" for those that need no explanation.
 func ReasonOf(err error, inPast bool) mountctl.Reason {
 	switch eggs.KindOf(err) {
@@ -59,6 +64,10 @@ func ReasonOf(err error, inPast bool) mountctl.Reason {
 			return mountctl.PastTime
 		}
 		return mountctl.Denied
+	case eggs.TooLarge:
+		if openFilesLimit.MatchString(err.Error()) {
+			return mountctl.OpenFiles
+		}
 	}
 	return ""
 }
