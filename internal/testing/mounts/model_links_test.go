@@ -59,6 +59,29 @@ func (m *model) changesOpenPolicy(name, to string) bool {
 	return names[0] == name && to != "" && isChangeable(to) != isChangeable(name)
 }
 
+// hasBecomeWriteOnce reports whether a mount has a linked file open as changeable, which it no longer is. The generator
+// avoids another open, for the reason given at changesOpenPolicy.
+func (m *model) hasBecomeWriteOnce(by *mount, p string) bool {
+	home := m.homeOf(p)
+	isChangeableDraft := func(d *draft) bool { return d.mount == by && d.path == home && d.changeable }
+	return home != p && !m.mayChange(home) && m.anyDraft(isChangeableDraft)
+}
+
+// allowChanges precedes an open of a name. A new file that is published under the oldest name of a linked file leaves
+// its policy to the next oldest (docs/reference/links.md). If the mount is writing the linked file in place, that
+// becomes changeable with its policy (docs/internals/mount.md).
+func (m *model) allowChanges(by *mount, p string) {
+	home := m.homeOf(p)
+	if home == p || !m.mayChange(home) {
+		return
+	}
+	for _, d := range m.drafts {
+		if d.mount == by && d.base == m.files[home] && d.mutators > 0 {
+			d.changeable, d.finished = true, false
+		}
+	}
+}
+
 // deleteUnnamed deletes the files that have lost their last link.
 func (m *model) deleteUnnamed() {
 	maps.DeleteFunc(m.files, func(p string, _ *file) bool { return len(m.namesOf(p)) == 0 })

@@ -202,6 +202,9 @@ func (m *model) readDir(by *mount, dir string) []string {
 }
 
 func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
+	if flags&unix.O_EXCL == 0 { // otherwise the kernel refuses the call after its lookup
+		m.allowChanges(by, p)
+	}
 	d, f := m.lookup(by, p)
 	exists, exclusive, truncates := d != nil || f != nil, flags&unix.O_EXCL != 0, flags&unix.O_TRUNC != 0
 	o := &openFile{draft: d}

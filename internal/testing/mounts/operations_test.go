@@ -210,7 +210,7 @@ func (w *world) openAs(m *mount, t target, mode openMode) *descriptor {
 	// A published write-once file that is written in place keeps its inode. The guides don't say what other descriptors
 	// of that inode see or may do.
 	inPlace := t.draft == nil && t.file != nil && (t.file.data == "" || mayWrite(flags) && flags&unix.O_TRUNC == 0)
-	if len(m.descriptors) >= maxDescriptors || w.isSecondWriter(m, t, flags) ||
+	if len(m.descriptors) >= maxDescriptors || w.isSecondWriter(m, t, flags) || w.hasBecomeWriteOnce(m, t.path) ||
 		inPlace && w.anyDraft(func(d *draft) bool { return d.mount == m && d.base == t.file }) {
 		return nil
 	}
