@@ -25,7 +25,7 @@ const modelOpsEnv = "EGGS_MODEL_OPS"
 // modelSeeds are the seeds of `make check`. Each of fastLinkSeeds has copies, rewrites and a restore, which the cost of
 // a limited link would displace. linkSeed has full and slow links, only hardDiskSeed has hard disks, and hangSeed has
 // a disk that hangs. Only recoverySeed has the operations of model_ops_recovery_test.go. adminSeed has those that
-// would displace the subjects of focusedSeeds. Only absenceSeed has an absent disk, node and mount. Only the last two
+// would displace the subjects of focusedSeeds. Only absenceSeed has an absent disk, node and mount. Only the last three
 // of modelSeeds have budgets.
 var (
 	fastLinkSeeds = []uint64{51, 154, 93, 138}
@@ -35,7 +35,7 @@ var (
 	presentSeeds  = append(focusedSeeds, adminSeed)
 
 	unbudgetedSeeds = append(presentSeeds, absenceSeed)
-	modelSeeds      = append(unbudgetedSeeds, budgetSeed, erasedVersionSeed)
+	modelSeeds      = append(unbudgetedSeeds, budgetSeed, erasedVersionSeed, erasedBaseSeed)
 )
 
 const linkSeed, hardDiskSeed, hangSeed, recoverySeed, adminSeed, absenceSeed = 19, 110, 16, 202, 251, 17
@@ -44,6 +44,9 @@ const budgetSeed = 172271
 
 // erasedVersionSeed restores a backup that has an old version which a budget has erased since.
 const erasedVersionSeed = 394865
+
+// erasedBaseSeed has gc --now erase the version on which a mount's unpublished writes build.
+const erasedBaseSeed = 445163
 
 const (
 	modelSteps = 30 // of one run
