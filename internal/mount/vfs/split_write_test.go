@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/procfs"
 )
 
 // pollBetween sends a write request, starts a poll, and calls rest once the poll has ended or waits. The file has been
@@ -99,35 +100,41 @@ func TestSlowLogAppears(t *testing.T) {
 }
 
 // twoProcesses has the threads 10 to 19 in one process, and 20 to 29 in another.
-type twoProcesses struct {
-	blind
-	gone bool
-}
+type twoProcesses struct{ blind }
 
 func (twoProcesses) ProcessOf(thread uint32) uint32 { return thread - thread%10 }
 func (twoProcesses) SameProcess(a, b uint32) bool   { return a/10 == b/10 }
-func (p twoProcesses) Gone(uint32) bool             { return p.gone }
+
+// Inspect has a child with thread 13 leave the file to its parent.
+func (p twoProcesses) Inspect(c procfs.Close) procfs.CloseInfo {
+	if c.PID == 13 {
+		return procfs.CloseInfo{By: procfs.ByWriter, Held: procfs.Another}
+	}
+	return p.blind.Inspect(c)
+}
 
 // TestCloseOfSharedHandle: children share their parent's handle, and the exit of one published half of another's line.
-// No close waits for its own process, or for one that has ended.
+// No close waits for its own process, or for one that has closed the file.
 func TestCloseOfSharedHandle(t *testing.T) {
 	for name, c := range map[string]struct {
 		writer, closer uint32
-		gone           bool
 		waits          time.Duration
 	}{
 		"a sibling":             {writer: 10, closer: 20, waits: splitWriteTime},
 		"the writer":            {writer: 10, closer: 10},
 		"another thread":        {writer: 11, closer: 12},
-		"after the writer":      {writer: 10, closer: 20, gone: true},
+		"after the writer":      {writer: 13, closer: 20},
 		"another pid namespace": {waits: unknownCloserTime},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runChangeable(t, func(m *testFS) {
-				m.procs = twoProcesses{gone: c.gone}
+				m.procs = twoProcesses{}
 				m.appendLine("log", "one\n")
 				h, first := m.open("log", toAppend), strings.Repeat("a", os.Getpagesize()-len("one\n"))
 				m.ok(h.Write(Caller{PID: c.writer}, []byte(first), int64(len("one\n")), toAppend, false))
+				if c.writer == 13 {
+					m.ok(h.Flush(Caller{PID: c.writer}, 0))
+				}
 				start := time.Now()
 				m.ok(h.Flush(Caller{PID: c.closer}, 0))
 				if waited := time.Since(start); waited < c.waits || waited > c.waits+fewRequests {
@@ -137,6 +144,26 @@ func TestCloseOfSharedHandle(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestReleaseBesideWaitingClose: while a close waits for a line's end, its handle counts as closed. The release of
+// another handle then published the first half.
+func TestReleaseBesideWaitingClose(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.appendLine("log", "one\n")
+		shared, idle := m.open("log", toAppend), m.open("log", toAppend)
+		m.ok(idle.Flush(Caller{}, 0))
+		content := m.beginAppend(shared, "one\n", os.Getpagesize())
+		var requests sync.WaitGroup
+		requests.Go(func() { m.ok(shared.Flush(Caller{}, 0)) })
+		synctest.Wait()
+		requests.Go(idle.Release)
+		time.Sleep(unknownCloserTime / 2)
+		m.published("log", "one\n")
+		m.append(shared, "b\n")
+		requests.Wait()
+		m.published("log", content+"b\n")
+	})
 }
 
 // TestCloseDuringStalledAppend: another program's close does not publish half of a line whose second request has been
