@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/bug"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 
@@ -29,6 +30,15 @@ func (s *Shard) failOnPanic(f func()) *bug.Error {
 		s.stop(caught)
 	}
 	return caught
+}
+
+// readLocal returns what f finds in the state that this replica has applied. After a panic it returns the zero value,
+// so it suits only callers who take that for "unknown".
+func readLocal[T any](s *Shard, f func(statestore.Reader) T) (found T) {
+	view := s.group.Local()
+	defer view.Close()
+	s.failOnPanic(func() { found = f(view) })
+	return found
 }
 
 // Do runs a request. An error, such as NotLeader or Indeterminate, means that this node does not know the outcome or

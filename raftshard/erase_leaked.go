@@ -15,7 +15,14 @@ const MaxLeaked = 2000
 // neither now will never be in a span again. EraseLeaked fails with Kind Corrupt when the shard can't read all its
 // spans, as the blocks of a damaged one may still be saved. It fails with Kind Conflict while a restored shard may yet
 // give one of the blocks to a span.
-func (s *Shard) EraseLeaked(ctx context.Context, q *wire.EraseLeaked) (*wire.LeakedBlocks, error) {
+func (s *Shard) EraseLeaked(ctx context.Context, q *wire.EraseLeaked) (leaked *wire.LeakedBlocks, err error) {
+	if caught := s.failOnPanic(func() { leaked, err = s.eraseLeaked(ctx, q) }); caught != nil {
+		return nil, caught
+	}
+	return leaked, err
+}
+
+func (s *Shard) eraseLeaked(ctx context.Context, q *wire.EraseLeaked) (*wire.LeakedBlocks, error) {
 	const op = "raftshard.EraseLeaked"
 	if len(q.Blocks) != len(q.Disks) || len(q.Blocks) > MaxLeaked {
 		return nil, eggs.E(op, eggs.Invalid, "a disk for each block, and not too many")

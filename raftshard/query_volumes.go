@@ -38,12 +38,11 @@ func (a *query) statVolumes(v *wire.StatVolumes) error {
 
 // LocalVolume is StatVolumes of one id, as far as this replica has applied the log. It needs no leader.
 func (s *Shard) LocalVolume(id eggs.InodeID) *wire.VolumeStatus {
-	view := s.group.Local()
-	defer view.Close()
-	return volumeStatus(view, id)
+	return readLocal(s, func(r statestore.Reader) *wire.VolumeStatus { return volumeStatus(r, id) })
 }
 
 // InVolume reports whether an inode is in a volume, as far as this replica has applied the log.
-func (s *Shard) InVolume(id, volume eggs.InodeID) bool {
-	return scope{s.group, uint64(volume)}.includes(uint64(id))
+func (s *Shard) InVolume(id, volume eggs.InodeID) (known bool) {
+	s.failOnPanic(func() { known = scope{s.group, uint64(volume)}.includes(uint64(id)) })
+	return known
 }

@@ -3,6 +3,7 @@ package raftshard
 import (
 	"context"
 
+	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
@@ -14,8 +15,14 @@ func (s *Shard) Reject(ctx context.Context, req *wire.ShardRequest, cause error)
 	if err != nil {
 		return nil, err
 	}
-	_, applied := sessions.Of(req.Confinement.GetVolume()).Lookup(view, req.Session, req.Sequence)
+	var applied bool
+	caught := s.failOnPanic(func() {
+		_, applied = sessions.Of(req.Confinement.GetVolume()).Lookup(view, req.Session, req.Sequence)
+	})
 	view.Close()
+	if caught != nil {
+		return nil, &eggs.Error{Op: "raftshard.Reject", Kind: eggs.Indeterminate, Err: caught}
+	}
 	if !applied {
 		return nil, cause
 	}
