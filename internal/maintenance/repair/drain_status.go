@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/wire"
 )
 
@@ -60,7 +61,7 @@ func LayoutsOn(ctx context.Context, c client.Operator, disks []eggs.DiskID) ([]e
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(concurrent)
 	for i := range layouts {
-		g.Go(func() error {
+		g.Go(bug.Task(ctx, func() error {
 			for _, d := range disks {
 				if s, err := spanOn(ctx, c, onDisk{eggs.ShardID(i), d}); err != nil {
 					return err
@@ -70,7 +71,7 @@ func LayoutsOn(ctx context.Context, c client.Operator, disks []eggs.DiskID) ([]e
 				}
 			}
 			return nil
-		})
+		}))
 	}
 	err := g.Wait()
 	var distinct []eggs.Parity

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
@@ -66,10 +67,10 @@ func listLeft(ctx context.Context, c client.Operator, disk eggs.DiskID) (left Le
 	var group errgroup.Group
 	group.SetLimit(parallelCounts)
 	for s := range pages {
-		group.Go(func() (err error) {
+		group.Go(bug.Task(ctx, func() (err error) {
 			pages[s], err = onDisk{eggs.ShardID(s), disk}.page(ctx, c, 0, firstLeft)
 			return err
-		})
+		}))
 	}
 	err := group.Wait()
 	for _, p := range pages {

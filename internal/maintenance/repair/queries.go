@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/wire"
 )
 
@@ -143,7 +144,7 @@ func eachShardOn(
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelCounts)
 	for s := range eggs.Shards {
-		group.Go(func() error {
+		group.Go(bug.Task(ctx, func() error {
 			var files []eggs.InodeID
 			for _, d := range disks {
 				err := onDisk{eggs.ShardID(s), d}.eachPage(ctx, c, func(got *wire.DiskFiles) bool {
@@ -160,7 +161,7 @@ func eachShardOn(
 				return nil
 			}
 			return f(ctx, slices.Compact(files))
-		})
+		}))
 	}
 	return group.Wait()
 }

@@ -38,6 +38,7 @@ type round struct {
 	gate    gate
 	tasks   sync.WaitGroup
 	start   func(pass)    // starts the goroutine of a pass
+	cancel  func()        // ends all passes
 	idle    chan struct{} // signaled when active becomes 0
 
 	// Of the goroutine of run.
@@ -58,7 +59,7 @@ type round struct {
 	failed    error                  // why the last file that failed did
 	noSpace   error                  // why the last span that waits does
 	skipped   bool                   // a file was left out that must soon be tried again
-	err       error                  // why a shard could not be scanned
+	err       error                  // why a shard could not be scanned, or the round has ended early
 }
 
 // queue is the files of a shard that are not done.
@@ -96,9 +97,19 @@ func (r *round) resumes(s eggs.ShardID) bool {
 // run returns when all passes have ended. The error is why a shard was not searched.
 func (r *round) run(parent context.Context) error {
 	ctx, cancel := context.WithCancel(parent)
-	defer cancel()
-	r.idle = make(chan struct{}, 1)
-	r.start = func(p pass) { r.tasks.Go(func() { r.scanAll(ctx, cancel, p) }) }
+	defer func() { // no task may outlive a panic
+		cancel()
+		r.tasks.Wait()
+		r.sched.queue.Store(0)
+	}()
+	r.idle, r.cancel = make(chan struct{}, 1), cancel
+	r.start = func(p pass) {
+		r.tasks.Go(func() {
+			var listings errgroup.Group
+			r.endOnPanic(ctx, func() { r.scanAll(ctx, p, &listings) })
+			listings.Wait()
+		})
+	}
 	r.sched.verifyReports(ctx)
 	r.confirmed = r.sched.confirmed.Load()
 	for _, id := range r.sched.reports.list(true) {
@@ -120,11 +131,20 @@ func (r *round) run(parent context.Context) error {
 		}
 	}
 	r.tasks.Wait()
-	r.sched.queue.Store(0)
 	if parent.Err() != nil {
 		return &eggs.Error{Op: "repair.Migrate", Kind: eggs.Canceled, Err: parent.Err()}
 	}
 	return r.err
+}
+
+// endOnPanic runs a goroutine of the round. A panic ends the whole round, whose counts and gate may be wrong.
+func (r *round) endOnPanic(ctx context.Context, f func()) {
+	if err := bug.Contain(ctx, func() error { f(); return nil }); err != nil {
+		r.cancel()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.err = err
+	}
 }
 
 func (r *round) busy() bool {
@@ -216,22 +236,21 @@ func (r *round) nextShard(ctx context.Context, p pass) (s eggs.ShardID, ok bool)
 }
 
 // scanAll is the goroutine of a pass.
-func (r *round) scanAll(ctx context.Context, cancel func(), p pass) {
-	var listings errgroup.Group
+func (r *round) scanAll(ctx context.Context, p pass, listings *errgroup.Group) {
 	listings.SetLimit(max(r.sched.cfg.Parallel, min(r.sched.window()/8, maxListings)))
 	for s, ok := r.nextShard(ctx, p); ok; s, ok = r.nextShard(ctx, p) {
 		if ctx.Err() != nil || !r.takes(s) {
 			r.postpone(p, s) // it may be led here again before refresh notices
 			continue
 		}
-		if err := bug.Contain(ctx, func() error { return r.scan(ctx, p, s, &listings) }); err != nil {
+		if err := bug.Contain(ctx, func() error { return r.scan(ctx, p, s, listings) }); err != nil {
 			r.postpone(p, s)
 			r.update(func() {
 				r.err = cmp.Or(r.err, err)
 				r.setQueue(s, 0)
 			})
 			if r.failFast {
-				cancel()
+				r.cancel()
 			}
 		}
 	}
@@ -273,8 +292,7 @@ func (r *round) scan(ctx context.Context, p pass, shard eggs.ShardID, listings *
 		if r.due(c, p) {
 			f := r.fileBegan(c, p)
 			listings.Go(func() error {
-				defer f.end(ctx)
-				f.fail(bug.Contain(ctx, func() error { f.list(ctx, c); return nil }))
+				r.endOnPanic(ctx, func() { f.run(ctx, func() error { f.list(ctx, c); return nil }) })
 				return nil
 			})
 		}

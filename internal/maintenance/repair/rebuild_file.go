@@ -33,6 +33,12 @@ type fileRepair struct {
 	stopped bool  // the next span would fail in the same way
 }
 
+// run does the listing, or the repair of a span. A panic in that work costs only the file.
+func (f *fileRepair) run(ctx context.Context, work func() error) {
+	f.fail(bug.Contain(ctx, work))
+	f.end(ctx)
+}
+
 // list starts the repair of the file's spans that belong to the pass. They run concurrently, also after it returns.
 func (f *fileRepair) list(ctx context.Context, c candidate) {
 	r, sc := f.r, f.r.sched
@@ -61,9 +67,10 @@ func (f *fileRepair) list(ctx context.Context, c candidate) {
 			return
 		}
 		r.tasks.Go(func() {
-			defer r.gate.leave()
-			defer f.end(ctx)
-			f.fail(bug.Contain(ctx, func() error { return f.span(ctx, s) }))
+			r.endOnPanic(ctx, func() {
+				defer r.gate.leave()
+				f.run(ctx, func() error { return f.span(ctx, s) })
+			})
 		})
 	}
 	if disks == nil { // the file has these blocks no more

@@ -162,11 +162,11 @@ func (sc *Scheduler) Run(ctx context.Context) {
 	wg.Go(func() { backoff.Every(ctx, sc.cfg.Interval, bug.Job(sc.verifyReports)) })
 	optional := func(poll func(context.Context)) {
 		wg.Go(func() {
-			backoff.Every(ctx, sc.cfg.Interval, func(ctx context.Context) {
+			backoff.Every(ctx, sc.cfg.Interval, bug.Job(func(ctx context.Context) {
 				if !sc.cfg.Held() {
-					bug.Job(poll)(ctx)
+					poll(ctx)
 				}
-			})
+			}))
 		})
 	}
 	optional(newSpreader(sc).poll)
@@ -181,10 +181,14 @@ func (sc *Scheduler) Run(ctx context.Context) {
 func (sc *Scheduler) runRounds(ctx context.Context) {
 	for next := sc.cfg.Interval; backoff.Sleep(ctx, next); {
 		r := &round{sched: sc, takes: sc.shards.Leads}
-		if err := bug.Contain(ctx, func() error { return r.run(ctx) }); err != nil && ctx.Err() == nil {
+		err := bug.Contain(ctx, func() error {
+			err := r.run(ctx)
+			sc.waiting.settle(r)
+			return err
+		})
+		if err != nil && ctx.Err() == nil {
 			sc.log.Info("repair", "err", err)
 		}
-		sc.waiting.settle(r)
 		next = sc.cfg.Interval
 		if r.done > 0 {
 			next = time.Millisecond // there may be more

@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/bug"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/model/placement"
 	"eggsfs/internal/model/safety"
@@ -290,7 +291,7 @@ func (w *shapeWalker) walk(
 			}
 			done.listed += n
 			for _, r := range spanRanges(spans) {
-				group.Go(func() error { return w.sched.eachIn(ctx, r, w.span) })
+				group.Go(bug.Task(ctx, func() error { return w.sched.eachIn(ctx, r, w.span) }))
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 	"eggsfs/wire"
 )
 
@@ -101,7 +102,11 @@ func (r *verification) enqueue(ctx context.Context, b blockCheck) {
 	queue, hasWorker := r.queues[b.cert.Disk]
 	r.queues[b.cert.Disk] = append(queue, b)
 	if !hasWorker {
-		r.workers.Go(func() { r.work(ctx, b.cert.Disk) })
+		r.workers.Go(func() {
+			if err := bug.Contain(ctx, func() error { r.work(ctx, b.cert.Disk); return nil }); err != nil {
+				r.fail(err)
+			}
+		})
 	}
 }
 
