@@ -2,10 +2,10 @@ package cdc
 
 import (
 	"fmt"
-	"math"
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
@@ -75,13 +75,7 @@ func (a *applier) newFacts() *wire.Facts {
 // raiseProtocol sets the cluster's protocol version to the newest one that every member speaks. Members that are down
 // count, as they will be back. The version never falls, as any log may have entries of it.
 func (a *applier) raiseProtocol() {
-	lowest := uint32(math.MaxUint32)
-	for _, n := range a.facts.Nodes {
-		if !n.Removed && !n.Lost {
-			lowest = min(lowest, n.Protocol)
-		}
-	}
-	if lowest != math.MaxUint32 && lowest > a.state.Protocol {
+	if lowest := safety.CommonProtocol(a.facts, 0); lowest > a.state.Protocol {
 		a.state.Protocol, a.facts.Protocol = lowest, lowest
 		// The entry is of the previous version, but every member has announced that it knows this field.
 		if lowest >= wire.ReadTimesVersion && a.state.ReadsSince == 0 {

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"os"
 	"strings"
 	"testing"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/membership"
+	"eggsfs/wire"
 )
 
 // TestRefusalMessages: a refusal names the command and its subject, gives advice, and keeps the exit code of its cause.
@@ -46,6 +49,22 @@ func TestDelayText(t *testing.T) {
 	} {
 		if got := delayText(d); !strings.Contains(got, want) {
 			t.Errorf("%+v: %s, want %s", d, got, want)
+		}
+	}
+}
+
+// TestRemoveWarnsOfSwitch: removing the node that held the protocol ended a trial without a word. The warning comes
+// before the attempt, also with --quiet.
+func TestRemoveWarnsOfSwitch(t *testing.T) {
+	facts := &wire.Facts{Version: 1, Protocol: 29, Nodes: []*wire.NodeFact{{Id: 1, Protocol: 29}, {Id: 2, Protocol: 30}}}
+	m := membership.FromStatus(nil, &client.ClusterStatus{Nodes: []*wire.NodeStatus{{Id: 1, Facts: facts}, {Id: 2}}})
+	for _, f := range facts.Nodes {
+		var err error
+		said := capture(t, func() {
+			err = removeNode(t.Context(), &options{quiet: true}, m, f, lossFlags{lost: true})
+		}, &os.Stderr)
+		if strings.Contains(said, "from protocol 29 to 30") != (f.Id == 1) || exitCode(err) != exitFailure {
+			t.Errorf("node %d: %v, after %q", f.Id, err, said)
 		}
 	}
 }

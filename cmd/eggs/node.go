@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/membership"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 
@@ -155,23 +156,30 @@ responds, and if a group would lose its majority, because that cannot be repaire
 			if err != nil {
 				return err
 			}
-			switch id := eggs.NodeID(f.Id).String(); {
-			case f.Removed:
-				o.say("node %s is removed already", id)
-			case loss.lost:
-				if err := m.DeclareNodeLost(ctx, f, loss.options(o)); err != nil {
-					return explainRefusal("eggs node remove --lost", id, err)
-				}
-				o.say("node %s is declared lost; 'eggs status' shows what is missing until it is replaced", id)
-			default:
-				if err := m.RemoveNode(ctx, f); err != nil {
-					return explainRefusal("eggs node remove", id, err)
-				}
-				o.say("node %s is removed", id)
-			}
-			return nil
+			return removeNode(ctx, o, m, f, loss)
 		}),
 	}
 	loss.add(cmd, "the node and its data are permanently lost")
 	return cmd
+}
+
+func removeNode(ctx context.Context, o *options, m *membership.View, f *wire.NodeFact, loss lossFlags) error {
+	if warning := safety.RemovalWarning(m.Facts, f.Id); warning != "" {
+		o.warn("node %s: %s", eggs.NodeID(f.Id), warning)
+	}
+	switch id := eggs.NodeID(f.Id).String(); {
+	case f.Removed:
+		o.say("node %s is removed already", id)
+	case loss.lost:
+		if err := m.DeclareNodeLost(ctx, f, loss.options(o)); err != nil {
+			return explainRefusal("eggs node remove --lost", id, err)
+		}
+		o.say("node %s is declared lost; 'eggs status' shows what is missing until it is replaced", id)
+	default:
+		if err := m.RemoveNode(ctx, f); err != nil {
+			return explainRefusal("eggs node remove", id, err)
+		}
+		o.say("node %s is removed", id)
+	}
+	return nil
 }

@@ -156,6 +156,14 @@ func TestDiagnosis(t *testing.T) {
 				"'eggs node remove --lost 00000003' if it is permanently lost; … its 2 disks",
 			"written as 2+2 for now: 4+2 needs 6 disks with free space, and there are 4 (2 on nodes that are down)",
 		}},
+		{"the only node that holds the protocol is down", 4, func(s scene) {
+			s.kill(3)
+			s.facts.Protocol = 2
+			for _, n := range s.facts.Nodes {
+				n.Protocol = 3
+			}
+			s.facts.Nodes[2].Protocol = 2
+		}, Degraded, []string{"node 00000003 → remove --lost … switches the cluster from protocol 2 to 3"}},
 		{"the node that lost its data came back as another", 4, func(s scene) {
 			s.kill(3)
 			s.Nodes[2].Address = "10.0.0.3:3447"

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 
@@ -31,8 +32,9 @@ func (v *View) missingRedundancy(rootPolicies func() (eggs.Policies, error)) str
 		members = append(members, n.Id)
 		// The shards may not have noticed yet, and their counts would then be too low.
 		if v.responding[n.Id] == nil && !n.Lost {
-			return fmt.Sprintf("node %s does not answer: start it or, if its data directory is gone, run "+
+			advice := fmt.Sprintf("node %s does not answer: start it or, if its data directory is gone, run "+
 				"'eggs node remove --lost %[1]s'", display.ShortID(n.Id))
+			return safety.WithRemovalWarning(advice, v.Facts, n.Id)
 		}
 	}
 	if len(members) < minRedundantNodes {

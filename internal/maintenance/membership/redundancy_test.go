@@ -22,6 +22,10 @@ func TestMissingRedundancy(t *testing.T) {
 	}{
 		{"healthy", "", func(*View) {}},
 		{"a node has returned as another", "eggs node remove --lost", replace},
+		{"the only node that holds the protocol is silent", "switches the cluster", func(v *View) {
+			v.Facts.Protocol = 29
+			v.Facts.Nodes = []*wire.NodeFact{{Id: 1, Protocol: 30}, {Id: 2, Protocol: 30}, {Id: 4, Protocol: 29}}
+		}},
 		{"a lost node is still a voter", "no majority", func(v *View) {
 			replace(v)
 			v.Facts.Nodes[2].Lost = true

@@ -42,7 +42,7 @@ func DownProblems(facts *wire.Facts, view *gossip.View) []*wire.Problem {
 			Code: "node-down", Subject: display.ShortID(nv.ID),
 			What: fmt.Sprintf("node %s (%s) is down since %s", display.ShortID(nv.ID), nv.Addr,
 				nv.Since.Std().Format(time.TimeOnly)),
-			Doing: doing,
+			Doing: safety.WithRemovalWarning(doing, facts, f.Id),
 		})
 	}
 	return all
