@@ -1,8 +1,6 @@
 package cdc
 
 import (
-	"context"
-	"fmt"
 	"slices"
 
 	"eggsfs/eggs"
@@ -45,16 +43,6 @@ func DropClaimed(tx statestore.Tx, named func(dir uint64) bool) {
 			tx.Delete(keyTransaction(id))
 		}
 	}
-}
-
-// Drain waits until no transaction is unfinished.
-func (c *CDC) Drain(ctx context.Context) error {
-	for c.machine.unfinished() > 0 {
-		if !sleep(ctx, doneDelay) {
-			return eggs.E("cdc.Drain", eggs.Timeout, fmt.Sprintf("%d transactions do not end", c.machine.unfinished()))
-		}
-	}
-	return nil
 }
 
 // Realign replaces the parent map by the owners and volumes that the shards have, and moves the counters past all

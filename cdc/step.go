@@ -59,7 +59,7 @@ func (s *steps) doAll(stage uint32, at uint64, verbs ...*wire.Verb) (r []*wire.R
 		if !ok || no == nil || eggs.Kind(no.Kind) != eggs.Locked {
 			return r, no, ok
 		}
-		if !sleep(s.e.ctx, pause) {
+		if !s.e.c.offline && !sleep(s.e.ctx, pause) { // offline, nothing can release the lock meanwhile
 			return nil, nil, false
 		}
 		pause = min(2*pause, maxLockBackoff)

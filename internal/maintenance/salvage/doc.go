@@ -8,6 +8,7 @@
 //     possibly some that were never acknowledged.
 //  2. Transactions that a shard knows to be finished are deleted from the coordinator, which may be behind.
 //  3. The coordinator's engine completes or rolls back the other unfinished transactions, as after a failover.
+//     One at which it panics is dropped and reported, and the shards keep what they have applied (cdc.Finish).
 //  4. Hard links are reconciled, so that each anchor counts the names that are left (ReconcileLinks).
 //  5. The coordinator's parent map and counters are rebuilt from the shards.
 //  6. Named snapshots that a shard lacks, or may have begun to free, are dropped and reported (cdc.RealignSnapshots).

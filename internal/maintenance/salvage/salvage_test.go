@@ -59,7 +59,7 @@ func history(t *testing.T) (log []entry) {
 		groups[s], _ = open(eggs.GroupID(s), recorder{raftshard.NewMachine(eggs.ShardID(s), nil), &log})
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	l := &local{ctx: ctx, groups: &groups, version: wire.MaxVersion, now: 1e18}
+	l := &leader{ctx: ctx, local: local{groups: &groups, version: wire.MaxVersion, now: 1e18}}
 	defer l.engine.Wait()
 	defer cancel()
 	_, err := l.Do(ctx, &wire.ShardRequest{Shard: uint32(eggs.Root.Shard())}) // makes the root
@@ -86,13 +86,13 @@ func history(t *testing.T) (log []entry) {
 	do(&wire.CdcRequest{Op: &wire.CdcRequest_RenameDirectory{RenameDirectory: &wire.RenameDirectory{
 		FromDir: root, From: "b", Target: b, ToDir: a, To: "b",
 	}}})
-	require.NoError(t, c.Drain(ctx))
+	l.drain()
 	do(&wire.CdcRequest{Op: &wire.CdcRequest_Rmdir{Rmdir: &wire.Rmdir{Dir: a, Name: "b"}}})
 	volume := &wire.Mkdir{Dir: root, Name: "volume", NewVolume: &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}}
 	inside := &wire.Mkdir{Dir: do(&wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: volume}}).Id, Name: "inside"}
 	do(&wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: inside}})
-	mkdir("c")
-	require.NoError(t, c.Drain(ctx))
+	mkdir("last")
+	l.drain()
 	return log
 }
 

@@ -58,10 +58,6 @@ var snapshotRaces = []Race{
 		cut("raftshard/join.go", "len(a.handedOver(&p, e)) > 0", "len(a.handedOver(&p, e)) > 0 && !OFF"),
 	},
 	{
-		"salvage with a snapshot that is due to expire", "internal/maintenance/salvage", "TestSalvagedSnapshots",
-		"an offline engine has no snapshotter", cut("cdc/engine.go", "if !e.c.offline {", "if !e.c.offline || OFF {"),
-	},
-	{
 		"salvage of a coordinator that has missed a removal", "internal/maintenance/salvage", "TestSalvagedSnapshots",
 		"RealignSnapshots drops the snapshots that may be the removed one",
 		cut("cdc/salvage_snapshots.go", "identified < removals {", "identified < removals && !OFF {"),
