@@ -52,6 +52,13 @@ func TestOneBug(t *testing.T) {
 		Env: []string{patch.Variable + "=" + mutants.Panics.Name, programs.TracesVariable + "=" + traces},
 	})
 	waitHealthy(t, c)
+	for _, n := range c.Nodes() { // as after hours with the bug, so that the test need not wait for gaps between restarts
+		require.NoError(t, n.Stop())
+		record := fmt.Appendf(nil, `{"retries": {"count": 20, "last": %d}}`, time.Now().UnixNano())
+		require.NoError(t, os.WriteFile(filepath.Join(n.Data, "outages.json"), record, 0o600))
+		startNode(t, n)
+	}
+	waitHealthy(t, c)
 	cl, err := c.Client(t.Context())
 	require.NoError(t, err)
 	defer cl.Close()
@@ -115,6 +122,40 @@ func TestOneBug(t *testing.T) {
 	if all := strings.Count(string(text), "[contained]"); all < 3 || all != strings.Count(string(text), "panic: planted") {
 		t.Errorf("the nodes have contained\n%s", text)
 	}
+}
+
+// TestNodeTriesAgain: a single node restarts for its stopped replica, without a service manager. It stays the same
+// process with the same program, also if that was replaced, and it waits while its settings have a mistake.
+func TestNodeTriesAgain(t *testing.T) {
+	needs.Time(t)
+	dir, bin := t.TempDir(), buildWithPanics(t)
+	traces := filepath.Join(dir, "traces")
+	require.NoError(t, os.WriteFile(traces, nil, 0o600))
+	start := func(settings string) *cluster.Cluster {
+		sh(t, "echo 'reserve: 1 MiB' >%s/%s", dir, settings)
+		return startBelow(t, os.TempDir(), cluster.Config{
+			Bin: bin, Nodes: 1, Args: []string{"--config", filepath.Join(dir, settings)},
+			Env: []string{patch.Variable + "=" + mutants.Panics.Name, programs.TracesVariable + "=" + traces},
+		})
+	}
+	good, edited := start("good.yaml"), start("edited.yaml")
+	sh(t, "echo 'reserv: 1 MiB' >%s/edited.yaml; ln -sf /bin/false %s/eggsnode", dir, bin)
+	for _, c := range []*cluster.Cluster{good, edited} {
+		cl, err := c.Client(t.Context())
+		require.NoError(t, err)
+		defer cl.Close()
+		link := mkdirOutsideRootShard(t, cl) + "/link"
+		go c.Eggs(t.Context(), "ln", "-s", "bug-in-apply", link) // it waits for the shard
+		waitOutput(t, c, "a bug has stopped 1 of 257 groups", "status")
+	}
+	waitOutput(t, good, ", last for a bug in raftshard", "status")
+	waitOutput(t, good, "a bug has stopped 1 of 257 groups", "status")
+	if name := sh(t, "cat /proc/%d/comm", good.Nodes()[0].PID()); strings.TrimSpace(name) != "eggsnode" {
+		t.Errorf("the process is called %q", name)
+	}
+	waitOutput(t, edited, "but 'eggsnode --check' fails", "status")
+	run(t, good, "stat", "/")
+	run(t, edited, "stat", "/")
 }
 
 func mkdirOutsideRootShard(t *testing.T, cl *client.Client) (path string) {

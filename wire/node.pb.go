@@ -837,6 +837,9 @@ type NodeStatus struct {
 	// Since version 29.
 	NearStored    uint32         `protobuf:"varint,44,opt,name=near_stored,json=nearStored,proto3" json:"near_stored,omitempty"`
 	FullestStored []*StoredUsage `protobuf:"bytes,45,rep,name=fullest_stored,json=fullestStored,proto3" json:"fullest_stored,omitempty"` // some of them, the fullest first
+	// Optional. When the node wants to restart for a stopped replica, by its clock; 0 unless that is imminent.
+	RetryDue      int64 `protobuf:"varint,46,opt,name=retry_due,json=retryDue,proto3" json:"retry_due,omitempty"`
+	Unready       bool  `protobuf:"varint,47,opt,name=unready,proto3" json:"unready,omitempty"` // with groups_only, for which older nodes don't set ready; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1149,6 +1152,20 @@ func (x *NodeStatus) GetFullestStored() []*StoredUsage {
 		return x.FullestStored
 	}
 	return nil
+}
+
+func (x *NodeStatus) GetRetryDue() int64 {
+	if x != nil {
+		return x.RetryDue
+	}
+	return 0
+}
+
+func (x *NodeStatus) GetUnready() bool {
+	if x != nil {
+		return x.Unready
+	}
+	return false
 }
 
 // StoredUsage is what a directory counts under its limit stored.
@@ -4562,7 +4579,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
 	"\amembers\x18\x03 \x01(\fR\amembers\x12!\n" +
-	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\xb2\f\n" +
+	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\xe9\f\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -4609,7 +4626,9 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x04left\x18+ \x03(\v2\x15.eggs.wire.LeftOnDiskR\x04left\x12\x1f\n" +
 	"\vnear_stored\x18, \x01(\rR\n" +
 	"nearStored\x12=\n" +
-	"\x0efullest_stored\x18- \x03(\v2\x16.eggs.wire.StoredUsageR\rfullestStored\"r\n" +
+	"\x0efullest_stored\x18- \x03(\v2\x16.eggs.wire.StoredUsageR\rfullestStored\x12\x1b\n" +
+	"\tretry_due\x18. \x01(\x03R\bretryDue\x12\x18\n" +
+	"\aunready\x18/ \x01(\bR\aunready\"r\n" +
 	"\vStoredUsage\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06stored\x18\x02 \x01(\x04R\x06stored\x12\x1d\n" +

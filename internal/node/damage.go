@@ -23,7 +23,7 @@ func (n *Node) fatal(cause error) {
 	case <-done:
 	case <-time.After(recordDamageTime):
 	}
-	n.cfg.Fatal(cause)
+	n.cfg.Process.Fatal(cause)
 }
 
 func (n *Node) recheckDamage(ctx context.Context) {

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/node/config"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -23,7 +24,7 @@ import (
 func startSurviving(t *testing.T, data string) *Node {
 	n, err := Start(Config{
 		Data: data, Network: memnet.New(1).Host("127.0.0.1"), Listen: "127.0.0.1:3447", HTTP: "off", BlockServices: 6,
-		Reserve: 1 << 20, Logger: slog.New(slog.DiscardHandler), Fatal: func(error) {},
+		Reserve: 1 << 20, Logger: slog.New(slog.DiscardHandler), Process: config.Process{Fatal: func(error) {}},
 	})
 	require.NoError(t, err)
 	t.Cleanup(n.Close)

@@ -13,6 +13,9 @@ import (
 const (
 	// restartTime is how long a planned restart takes, with the reboot of its machine.
 	restartTime = 15 * time.Minute
+	// resumeTime is how long a node takes to restart itself. It does that repeatedly for a stopped replica, and a check
+	// after each restart would keep ok-to-stop from ever agreeing to the upgrade that corrects the bug.
+	resumeTime = time.Minute
 	// fewSeeks is the size of a disk up to which the shards list its blocks within seconds.
 	fewSeeks = 100_000
 	// namesPerPage is how many names of blocks a directory has in a page.

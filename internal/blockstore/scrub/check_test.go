@@ -142,3 +142,36 @@ func TestCheckPostponesStoppedShard(t *testing.T) {
 		}
 	})
 }
+
+// TestNoCheckAfterOwnRestart: a node restarts repeatedly for a stopped replica. Each start began another check, for
+// which ok-to-stop waited.
+func TestNoCheckAfterOwnRestart(t *testing.T) {
+	for name, c := range map[string]struct {
+		away                        time.Duration
+		crashed, unfinished, checks bool
+	}{
+		"in good order":        {},
+		"the shutdown hung":    {crashed: true, checks: true},
+		"during a check":       {unfinished: true, checks: true},
+		"the disk comes later": {away: 2 * resumeTime, checks: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(3)
+			cfg := Config{Disk: w, Shards: w, Queue: diskqueue.New(), Check: true}
+			w.run(time.Hour, -1)
+			w.down = c.unfinished
+			_, stop := start(cfg)
+			time.Sleep(time.Minute / 2)
+			synctest.Wait()
+			running := w.saved
+			if stop(); c.crashed {
+				w.saved = running
+			}
+			time.Sleep(c.away)
+			cfg.Resumed = true
+			if got := New(cfg).Status().Checking; got != c.checks {
+				t.Errorf("%s: checking is %t", name, got)
+			}
+		})
+	}
+}

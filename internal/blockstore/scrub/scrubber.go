@@ -65,6 +65,7 @@ type Config struct {
 
 	Check    bool // the disk is not new, so Run begins with a check
 	Returned bool // the disk has dropped out since its node started
+	Resumed  bool // the node has restarted itself, so a disk that it has just closed needs no check
 
 	// NodeRate is the bytes/s that all disks of the node read together. 0: each finds its own; negative: no limit.
 	NodeRate int64
@@ -124,7 +125,8 @@ func New(cfg Config) *Scrubber {
 		s.state = newState()
 	}
 	s.state.rewind()
-	s.checking.Store(cfg.Check && !s.state.NoCheck)
+	wasJustOpen := cfg.Resumed && !cfg.Returned && since(s.state.Stopped).Abs() < resumeTime
+	s.checking.Store(cfg.Check && !s.state.NoCheck && !wasJustOpen)
 	return s
 }
 

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -44,7 +45,8 @@ type Server struct {
 
 	backups    string // see node.Config.BackupDir
 	clockError time.Duration
-	exited     bool // for a stopped replica
+	resumed    bool        // see node.Config.Resumed
+	broken     atomic.Bool // its settings have a mistake, so it does not restart by itself
 
 	mu   sync.Mutex // guards node; never held while anything waits
 	node *node.Node // nil while it does not run
@@ -133,8 +135,16 @@ func (s *Server) config() node.Config {
 		Network: s.host, Roles: s.roles, BlockTLS: s.c.blockTLS, BackupDir: s.backups,
 		TestClockFile: s.clock, UnsafeTestKnobs: true, TestMaxConns: s.c.maxConns,
 		TestDisks: config.TestDisks{Space: s.c.diskSpace, Fault: s.c.diskFault, BlockFiles: s.c.blockFiles},
+		Process:   config.Process{Resumed: s.resumed, CheckRestart: s.checkRestart},
 		Logger:    slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
+}
+
+func (s *Server) checkRestart(context.Context) error {
+	if s.broken.Load() {
+		return errors.New("its settings have a mistake")
+	}
+	return nil
 }
 
 // Start starts the node. A node without data joins the others, if there is a cluster.

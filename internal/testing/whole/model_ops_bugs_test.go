@@ -3,6 +3,8 @@ package whole
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -10,11 +12,12 @@ import (
 	"eggsfs/internal/bug"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/membership"
+	"eggsfs/internal/node"
 	"eggsfs/wire"
 )
 
 // Replicas that a bug has stopped. With one, all work goes on, and its node asks for a restart. With a majority, the
-// collector and repair run beside the stopped group, and the nodes can be restarted one by one.
+// collector and repair run beside the stopped group, and then the nodes ask for their restarts in turn.
 func init() {
 	features = append(features, feature{operations: []operation{
 		{name: "stop-replica", by: operator, cost: 2, do: (*model).stopReplica},
@@ -54,25 +57,45 @@ func (m *model) stopReplica() {
 	s.running().StopReplica(g, &bug.Error{Func: "planted"})
 	m.awaitProblem("replica-stopped")
 	m.meanwhile()
-	if !s.exited { // the next exit may have to wait for an hour
-		m.await("the node exits", func() error {
-			select {
-			case <-s.running().Failed():
-				return nil
-			default:
-				return errors.New("it goes on")
+	m.awaitRecovery([]*Server{s})
+}
+
+// awaitRecovery does for the nodes with stopped replicas what their program does, until each has asked for its restart.
+// They must do that one at a time.
+func (m *model) awaitRecovery(stopped []*Server) {
+	for left := slices.Clone(stopped); len(left) > 0; {
+		var next *Server
+		m.await("a node asks for its restart", func() error {
+			asking := slices.DeleteFunc(slices.Clone(left), func(s *Server) bool { return len(s.running().Failed()) == 0 })
+			if len(asking) > 1 {
+				m.failf("%v restart together", asking)
+			} else if len(asking) == 0 {
+				return errors.New("all go on")
 			}
+			next = asking[0]
+			return nil
 		})
+		if err := <-next.running().Failed(); !errors.Is(err, node.ErrRetry) {
+			m.failf("%s must stop: %v", next, err)
+		}
+		m.note("%s restarts itself", next)
+		m.must(m.Stop([]*Server{next}))
+		m.must(os.Remove(filepath.Join(next.data, "outages.json"))) // longer pauses would cost much real time
+		next.resumed = true
+		m.must(next.Start())
+		next.resumed = false
+		left = slices.DeleteFunc(left, func(s *Server) bool { return s == next })
 	}
-	s.exited = true
-	m.restart([]*Server{s}, func() {})
+	m.must(m.Ready())
 }
 
 func (m *model) stopGroup() {
 	g, voters := m.someGroup()
 	spare := voters[len(voters)-1]
 	id := m.nodeOf(spare)
-	for _, s := range voters[:len(voters)/2+1] {
+	majority := voters[:len(voters)/2+1]
+	for _, s := range majority {
+		s.broken.Store(true) // so that the group stays stopped for a while
 		s.running().StopReplica(g, &bug.Error{Func: "planted"})
 	}
 	m.awaitProblem("group-stopped")
@@ -88,8 +111,8 @@ func (m *model) stopGroup() {
 		return nil
 	})
 	m.restart([]*Server{spare}, func() {}) // it becomes ready without the group
-	for _, s := range voters[:len(voters)/2+1] {
-		s.exited = true // perhaps, once the group goes on
-		m.restart([]*Server{s}, func() {})
+	for _, s := range majority {
+		s.broken.Store(false)
 	}
+	m.awaitRecovery(majority)
 }
