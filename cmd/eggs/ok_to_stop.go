@@ -24,6 +24,8 @@ given the nodes, disks and blocks that are missing already:
 It warns if too few disks of a storage class would be left: writes then fail in directories
 whose policy names that class. A warning does not change the exit code.
 
+It can't tell while another node is about to restart for a replica that a bug has stopped.
+
 It changes and reserves nothing, so ask again before each node of a rolling restart. One node of
 a healthy cluster is judged by totals. Otherwise, and with -o json, which counts the degraded
 files, it reads the spans of every file on these nodes: about 20 s for a million.
