@@ -67,9 +67,11 @@
 //
 // Each random choice is a function of what is being decided, never a stream that goroutines share. So it does not
 // matter in which order the runtime wakes goroutines at the same instant. Instants are nanoseconds, so few events share
-// one. Those that would, such as transactions whose responses came in one batch, are staggered (cdc.Config.Jitter,
-// maintenance.inTurn). TestReplay runs seeds twice and compares the checksums of all messages.
+// one. Those that would are staggered: transactions whose responses came in one batch (cdc.Config.Jitter), the requests
+// of background work (maintenance.inTurn), and the operations of a write-behind batch (World.scheduleOperation). A
+// request is not sent if its context ends at the same instant (deliver).
 //
-// The exception is a write-behind batch with several requests, which the client sends concurrently. A seed whose fault
-// involves one may need a few runs to fail again.
+// TestReplay runs seeds twice and compares the checksums of all messages. It prints the first message that differs.
+// The cause is usually shortly before that message: goroutines that woke at one instant, a select with two ready
+// cases, or the order of a map.
 package sim

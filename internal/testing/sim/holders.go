@@ -7,8 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -33,7 +36,7 @@ func (w *World) holderOptions(name uint64) client.Options {
 	w.mu.Lock()
 	w.servers = append(w.servers, s)
 	w.mu.Unlock()
-	return client.Options{
+	o := client.Options{
 		Lease: true, WriteBehind: writesBehind(name),
 		Dial: func(_ context.Context, _, alpn string) (net.Conn, error) {
 			if alpn != wire.ALPNRPC || w.over() {
@@ -51,6 +54,18 @@ func (w *World) holderOptions(name uint64) client.Options {
 			return w.holderSends(ctx, name, req)
 		},
 	}
+	private.Options(&o).Schedule = func(op uint64) { w.scheduleOperation(name, op) }
+	return o
+}
+
+// scheduleOperation delays a write-behind operation until an instant of its own. The operations of a batch would
+// otherwise race for the sequence numbers of their session. The seed decides their order.
+func (w *World) scheduleOperation(holder, op uint64) {
+	// The instant's remainder is the operation's number, so no two meet, whenever each began to wait.
+	const round = 1024 * time.Nanosecond // a holder has far fewer pending operations
+	now := w.now()
+	later := now + w.seed.between(round, spread, 'W', holder, op, uint64(now))
+	time.Sleep(later.Truncate(round) + round + time.Duration(op)%round - now)
 }
 
 // acknowledge sends each acknowledgement of a recall as a message of its own, and does not wait for the responses. How
@@ -66,6 +81,9 @@ func (w *World) acknowledge(name uint64, q *wire.KeepLeases) {
 func (w *World) holderSends(ctx context.Context, name uint64, req wire.Message) (answer wire.Message, err error) {
 	if q, ok := req.(*wire.KeepLeases); ok { // these come from several goroutines
 		slices.SortFunc(q.Answered, byGroup)
+	}
+	if q, ok := req.(*wire.ShardRequest); ok { // a duplicate may arrive after the client has reused its buffers
+		req = proto.CloneOf(q)
 	}
 	event := w.seed.of(name, sumOf(req), uint64(w.now()))
 	w.awake(name, event)

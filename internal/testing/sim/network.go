@@ -52,7 +52,9 @@ type steady struct{}
 // deliver carries a request to do, and the response back, unless one of them is lost.
 func deliver[T any](ctx context.Context, w *World, name uint64, do func() (T, error)) (T, error) {
 	var none T
-	if ctx.Err() != nil { // a caller that gave up sends nothing
+	// A caller that gives up at this instant sends nothing. The end of a context may reach a derived context through a
+	// goroutine, so ctx.Err is reliable only after all goroutines have run.
+	if !sleep(ctx, time.Nanosecond) {
 		return none, eggs.E("sim.Send", eggs.Canceled, "")
 	}
 	f := w.delivery(name)

@@ -19,10 +19,6 @@ type clientCounts struct {
 	operations                   int // of each
 }
 
-// firstReplay is the first seed of TestReplay. In its runs no client has write-behind changes to several names, which
-// would be sent concurrently in a nondeterministic order.
-const firstReplay Seed = 1_000_000
-
 func (s Seed) clientCounts() clientCounts {
 	if s.hasSnapshots() {
 		return clientCounts{names: 1, files: 1, dirs: 2, versions: 4, operations: 22}

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/wire"
 )
 
 var traceFlag = flag.Int("trace", 200, "how many messages of a run that fails to print, from its end")
@@ -41,15 +42,38 @@ func runSeed(t *testing.T, seed Seed) (r *Report) {
 }
 
 // TestReplay runs seeds twice. Every message must be the same, with the same time and outcome: a seed that fails is
-// useful only if it fails again.
+// useful only if it fails again. The operations of a write-behind batch used to race for their sequence numbers.
 func TestReplay(t *testing.T) {
 	needs.Time(t)
+	var batched atomic.Bool
+	t.Cleanup(func() {
+		if !t.Failed() && !seed.Chosen() && !batched.Load() {
+			t.Error("no run had a write-behind batch of several operations")
+		}
+	})
 	for s := range seed.Runs(t, replays) {
-		t.Run("", func(t *testing.T) {
+		t.Run(fmt.Sprint("seed=", s), func(t *testing.T) {
 			t.Parallel()
-			checkReplay(t, runSeed(t, firstReplay+Seed(s)))
+			r := runSeed(t, Seed(s))
+			if slices.ContainsFunc(r.trace.all, joinsLinks) {
+				batched.Store(true)
+			}
+			checkFaults(t, r)
+			checkReplay(t, r)
 		})
 	}
+}
+
+// joinsLinks reports whether a request links several files, as only a write-behind batch does.
+func joinsLinks(e event) bool {
+	req, _ := e.what.(*wire.ShardRequest)
+	links := 0
+	for _, v := range req.GetVerbs() {
+		if v.GetLinkFile().GetDirTime() != 0 {
+			links++
+		}
+	}
+	return links > 1
 }
 
 func checkReplay(t *testing.T, first *Report) {

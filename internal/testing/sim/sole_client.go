@@ -34,10 +34,12 @@ func (c *actor) soleClient(other *actor, turns int) {
 			ok = c.isOvertaken(dir.ID, other)
 		case n == 1:
 			ok = c.setsAttributes(dir.ID, other)
+		case c.w.seed.hasSnapshots(): // changesNames would not expect the files that isInSnapshot leaves
+			ok = true
 		case n == 2:
-			ok = c.w.seed >= firstReplay || c.removesTree(dir.ID, other)
+			ok = c.removesTree(dir.ID, other)
 		default:
-			ok = c.w.seed >= firstReplay || c.changesNames(dir.ID, other, names)
+			ok = c.changesNames(dir.ID, other, names)
 		}
 		if !ok {
 			return
