@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
@@ -57,7 +58,9 @@ func (n *Node) retryStopped(ctx context.Context) {
 			groups = append(groups, uint32(g.ID()))
 		}
 		others := n.aliveNodes()
-		delete(others, t.me)
+		maps.DeleteFunc(others, func(id uint64, _ bool) bool {
+			return id == t.me || clusterfacts.Node(n.router.Facts(), eggs.NodeID(id)).GetLost()
+		})
 		mine := t.advance(now, groups, slices.Collect(maps.Keys(others)), n.askGroups(ctx, others))
 		n.tasks.retries.due.Store(int64(t.announced))
 		if t.waitsFor != 0 {
@@ -100,14 +103,16 @@ type turn struct {
 	announced eggs.Time            // due, restartBegun, or 0 while the restart is not imminent
 	waitsFor  uint64               // a node that is down, if that puts the restart off
 	absent    map[uint64]eggs.Time // since when the other nodes have been silent or unready
+	answered  map[uint64]bool      // in the last round
 }
 
 // advance takes the answers of the other nodes, and reports whether the node restarts now. stopped has the groups of
 // its stopped replicas.
 func (t *turn) advance(now eggs.Time, stopped []uint32, others []uint64, answers []*wire.NodeStatus) bool {
-	present, first := map[uint64]bool{}, true
+	answered, isReady, first := map[uint64]bool{}, map[uint64]bool{}, true
 	for _, st := range answers {
-		present[st.Id] = !st.Unready
+		answered[st.Id] = true
+		isReady[st.Id] = !st.Unready
 		theirs := eggs.Time(st.RetryDue)
 		precedes := theirs < t.due || theirs == t.due && st.Id < t.me
 		first = first && (theirs == 0 || !precedes)
@@ -121,17 +126,20 @@ func (t *turn) advance(now eggs.Time, stopped []uint32, others []uint64, answers
 	absent, mayReturn := map[uint64]eggs.Time{}, false
 	t.waitsFor = 0
 	for _, id := range others {
-		if present[id] {
+		if isReady[id] {
 			continue
 		}
 		absent[id] = cmp.Or(t.absent[id], now)
+		if t.answered[id] && !answered[id] { // an unready node still votes, and may have begun its restart
+			absent[id] = now
+		}
 		if time.Duration(now-absent[id]) < retryDownAfter {
 			mayReturn = true
 		} else if !curesGroup {
 			t.waitsFor = max(t.waitsFor, id)
 		}
 	}
-	t.absent, t.announced = absent, 0
+	t.absent, t.answered, t.announced = absent, answered, 0
 	if t.waitsFor != 0 { // it must hold up neither a node whose restart can cure a group, nor an operator
 		t.due = max(t.due, now+eggs.Time(retryNotice))
 		return false

@@ -31,6 +31,7 @@ func TestTurn(t *testing.T) {
 		{"another has begun", nodes{3: {Id: 3, RetryDue: restartBegun}}, nodes{1: other}, 60},
 		{"one is silent, and the group has no leader", nodes{1: other, 3: nil}, nil, 30},
 		{"one is unready, and the group has no leader", nodes{3: {Id: 3, Unready: true}}, nil, 30},
+		{"an unready one restarts first", nodes{3: {Id: 3, Unready: true, RetryDue: restartBegun}}, nodes{3: nil}, 90},
 		{"one is silent, and the group has a leader", nodes{1: leading, 3: nil}, nodes{1: leading, 3: nil}, never},
 		{"it returns, and the restart is announced again", nodes{1: leading, 3: nil}, nodes{1: leading, 3: {Id: 3}}, 74},
 	} {

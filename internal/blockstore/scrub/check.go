@@ -28,7 +28,11 @@ func (s *Scrubber) check(ctx context.Context, stopped eggs.Time) {
 	search := s.newSearch(&s.checkFailure)
 	search.paced = true
 	search.byCount = wasRestart(stopped) && s.cfg.Disk.Usage().Cost.Seeks > fewSeeks
-	s.checking.Store(!search.compareAll(ctx))
+	shards := allShards()
+	if left := s.unchecked.Load(); left != nil {
+		shards = slices.Clone(*left)
+	}
+	s.checking.Store(!search.compareAll(ctx, shards))
 	for len(search.watched) > 0 && backoff.Sleep(ctx, retryPause) {
 		search.followUp(ctx)
 	}
@@ -55,11 +59,12 @@ func (s *Scrubber) pace(ctx context.Context, blocks int) error {
 	return s.cfg.Queue.Wait(ctx, diskqueue.Repair, diskqueue.Cost{Seeks: int64(1 + blocks/namesPerPage)})
 }
 
-// setStopped replaces state.Stopped on the disk, and returns its previous value.
+// setStopped replaces state.Stopped on the disk, and returns its previous value. It clears state.Postponed.
 func (s *Scrubber) setStopped(at eggs.Time) (was eggs.Time) {
 	s.mu.Lock()
 	was, s.state.Stopped = s.state.Stopped, at
-	s.dirty = s.dirty || was != at
+	s.dirty = s.dirty || was != at || s.state.Postponed != nil
+	s.state.Postponed = nil
 	s.mu.Unlock()
 	s.save()
 	return was

@@ -175,3 +175,29 @@ func TestNoCheckAfterOwnRestart(t *testing.T) {
 		})
 	}
 }
+
+// TestPostponedCheckGoesOn: a check that waits for a stopped shard never ends, so each of the node's own restarts began
+// it again. It must only compare that shard, once that answers.
+func TestPostponedCheckGoesOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(3)
+		var isCured atomic.Bool
+		cfg := Config{Disk: w, Shards: w, Queue: diskqueue.New(), Check: true}
+		cfg.Stopped = func(s eggs.ShardID) bool { return s == block(1).Shard() && !isCured.Load() }
+		w.run(time.Hour, -1)
+		delete(w.intact, block(1))
+		_, stop := start(cfg)
+		time.Sleep(time.Minute / 2)
+		stop()
+		cfg.Resumed = true
+		if New(cfg).Status().Checking {
+			t.Error("the check begins again")
+		}
+		isCured.Store(true)
+		_, stop = start(cfg)
+		time.Sleep(time.Minute / 2)
+		if stop(); !w.linked[block(1)] {
+			t.Error("the loss in the stopped shard was not found")
+		}
+	})
+}

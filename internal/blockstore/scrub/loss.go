@@ -50,7 +50,7 @@ func (s *Scrubber) lossLoop(ctx context.Context) {
 				continue
 			}
 			search = s.newSearch(&s.searching)
-			if !search.compareAll(ctx) {
+			if !search.compareAll(ctx, allShards()) {
 				return
 			}
 			settle()
@@ -79,15 +79,18 @@ func (s *Scrubber) newSearch(f *failure) *lossSearch {
 // compareAll compares the disk in full with every shard. It returns false if ctx ends before all have succeeded.
 //
 // A block can be marked only once its span is certified. So the loss stays in the status until writers have done that.
-func (l *lossSearch) compareAll(ctx context.Context) bool {
-	var all []eggs.ShardID
-	for i := range eggs.Shards {
-		all = append(all, eggs.ShardID(i))
-	}
+func (l *lossSearch) compareAll(ctx context.Context, all []eggs.ShardID) bool {
 	if uncertain := l.compareFully(ctx, all); len(uncertain) > 0 && backoff.Sleep(ctx, certifyTime) {
 		l.compareFully(ctx, uncertain)
 	}
 	return ctx.Err() == nil
+}
+
+func allShards() (all []eggs.ShardID) {
+	for i := range eggs.Shards {
+		all = append(all, eggs.ShardID(i))
+	}
+	return all
 }
 
 // compareFully tries until each comparison has succeeded, or ctx ends. It returns the shards that have an uncertified

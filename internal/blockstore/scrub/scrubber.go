@@ -125,8 +125,11 @@ func New(cfg Config) *Scrubber {
 		s.state = newState()
 	}
 	s.state.rewind()
-	wasJustOpen := cfg.Resumed && !cfg.Returned && since(s.state.Stopped).Abs() < resumeTime
-	s.checking.Store(cfg.Check && !s.state.NoCheck && !wasJustOpen)
+	wasOpenAt := func(t eggs.Time) bool { return cfg.Resumed && !cfg.Returned && since(t).Abs() < resumeTime }
+	s.checking.Store(cfg.Check && !s.state.NoCheck && !wasOpenAt(s.state.Stopped))
+	if p := s.state.Postponed; p != nil && wasOpenAt(p.Since) {
+		s.unchecked.Store(&p.Shards)
+	}
 	return s
 }
 
@@ -165,13 +168,16 @@ func (s *Scrubber) Run(ctx context.Context) {
 	defer func() {
 		if !s.checking.Load() {
 			s.setStopped(now())
+		} else if !s.isChecking() {
+			s.edit(func(st *state) { st.Postponed = &postponed{now(), *s.unchecked.Load()} })
 		}
 		s.save()
 	}()
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	if s.checking.Load() {
-		if s.cfg.Returned || !wasRestart(stopped) {
+		wasPlanned := wasRestart(stopped) || s.unchecked.Load() != nil
+		if s.cfg.Returned || !wasPlanned {
 			s.edit((*state).distrust)
 			s.save()
 		}

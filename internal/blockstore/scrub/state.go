@@ -36,11 +36,19 @@ type state struct {
 
 	// Stopped is when a scrubber ended in good order, after its check. It is 0 while one runs.
 	Stopped eggs.Time `json:"stopped,omitempty"`
+	// Postponed is set instead if the check had only stopped shards left.
+	Postponed *postponed `json:"postponed,omitempty"`
 	// NoCheck is set only by tests whose generated files have no blocks.
 	NoCheck bool `json:"no_check,omitempty"`
 
 	Due map[eggs.ShardID]bool `json:"due"` // shards to compare the disk with
 	Bad map[eggs.BlockID]bool `json:"bad"` // blocks that their shards don't know to be bad
+}
+
+// postponed is the rest of a check. A node that restarts itself goes on with it.
+type postponed struct {
+	Since  eggs.Time      `json:"since"`
+	Shards []eggs.ShardID `json:"shards"`
 }
 
 // stamp says that a pass verified the blocks from a position on after some time.

@@ -45,7 +45,7 @@ func (v *View) missingRedundancy(rootPolicies func() (eggs.Policies, error)) str
 			return fmt.Sprintf("without node %s, %s", display.ShortID(id), detail)
 		}
 	}
-	if why := cmp.Or(v.filesAtRisk(v.status.Safety), v.uncheckedDisk(nil)); why != "" {
+	if why := cmp.Or(v.filesAtRisk(v.status.Safety), v.uncheckedDisk(nil), imminentRestart(v.status, nil)); why != "" {
 		return why
 	}
 	policies, err := rootPolicies()

@@ -197,3 +197,22 @@ func TestRollbackBesideStoppedGroup(t *testing.T) {
 		}
 	}
 }
+
+// Two nodes would be away together. And beside a group that was about to stop again, the count of files hung.
+func TestStopBesideRetries(t *testing.T) {
+	v := threeNodes()
+	v.status.Nodes[2].RetryDue = 1
+	for node, want := range map[uint64]Verdict{2: Unknown, 3: OK} {
+		r := &StopReport{}
+		r.add("metadata", OK, "")
+		r.awaitRestart(imminentRestart(v.status, []uint64{node}))
+		if r.Verdict != want || r.Checks[0].Verdict != want || r.OK != (want == OK) {
+			t.Errorf("node %d: %+v, want %s", node, r, want)
+		}
+	}
+	v.status.Nodes[0].Groups[7].State = "candidate"
+	r, err := v.CheckStop(t.Context(), []uint64{3}, true) // it has no client to ask
+	if err != nil || r.OK || !strings.Contains(r.Checks[1].Detail, "not counted") {
+		t.Errorf("without a leader: %+v, %v", r, err)
+	}
+}
