@@ -125,7 +125,7 @@ func TestOneBug(t *testing.T) {
 }
 
 // TestNodeTriesAgain: a single node restarts for its stopped replica, without a service manager. It stays the same
-// process with the same program, also if that was replaced, and it waits while its settings have a mistake.
+// process with the same program, also if that was replaced. It waits while its settings are wrong or its key is gone.
 func TestNodeTriesAgain(t *testing.T) {
 	needs.Time(t)
 	dir, bin := t.TempDir(), buildWithPanics(t)
@@ -138,16 +138,24 @@ func TestNodeTriesAgain(t *testing.T) {
 			Env: []string{patch.Variable + "=" + mutants.Panics.Name, programs.TracesVariable + "=" + traces},
 		})
 	}
-	good, edited := start("good.yaml"), start("edited.yaml")
+	good, edited, keyless := start("good.yaml"), start("edited.yaml"), start("keyless.yaml")
+	key := keyless.Key()
 	sh(t, "echo 'reserv: 1 MiB' >%s/edited.yaml; ln -sf /bin/false %s/eggsnode", dir, bin)
-	for _, c := range []*cluster.Cluster{good, edited} {
+	for _, c := range []*cluster.Cluster{good, edited, keyless} {
 		cl, err := c.Client(t.Context())
 		require.NoError(t, err)
 		defer cl.Close()
-		link := mkdirOutsideRootShard(t, cl) + "/link"
-		go c.Eggs(t.Context(), "ln", "-s", "bug-in-apply", link) // it waits for the shard
-		waitOutput(t, c, "a bug has stopped 1 of 257 groups", "status")
+		anna, err := cl.Walk(t.Context(), mkdirOutsideRootShard(t, cl))
+		require.NoError(t, err)
+		if c == keyless {
+			sh(t, "mv %s %[1]s.away", key)
+		}
+		go cl.Symlink(t.Context(), anna.ID, "link", "bug-in-apply", client.CreateOptions{}) // it waits for the shard
 	}
+	wait.Until(t, "the node misses its key", func() bool {
+		return strings.Contains(keyless.Nodes()[0].LastLog(), "does not restart for its stopped replica")
+	})
+	sh(t, "mv %s.away %[1]s", key)
 	waitOutput(t, good, ", last for a bug in raftshard", "status")
 	waitOutput(t, good, "a bug has stopped 1 of 257 groups", "status")
 	if name := sh(t, "cat /proc/%d/comm", good.Nodes()[0].PID()); strings.TrimSpace(name) != "eggsnode" {
@@ -156,6 +164,7 @@ func TestNodeTriesAgain(t *testing.T) {
 	waitOutput(t, edited, "but 'eggsnode --check' fails", "status")
 	run(t, good, "stat", "/")
 	run(t, edited, "stat", "/")
+	run(t, keyless, "stat", "/")
 }
 
 func mkdirOutsideRootShard(t *testing.T, cl *client.Client) (path string) {

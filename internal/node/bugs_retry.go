@@ -87,7 +87,7 @@ func (n *Node) prepareRestart(ctx context.Context, function string) error {
 	if check := n.cfg.Process.CheckRestart; check != nil {
 		ctx, cancel := context.WithTimeout(ctx, retryRefused)
 		defer cancel()
-		if err := check(ctx); err != nil {
+		if err := check(ctx, n.dir.Identity().Describe(n.key)); err != nil {
 			return err
 		}
 	}

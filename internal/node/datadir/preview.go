@@ -2,7 +2,9 @@ package datadir
 
 import (
 	"context"
+	"fmt"
 
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/config"
 )
 
@@ -12,6 +14,23 @@ type Preview struct {
 	Founds     bool              // a new cluster is created
 	MayFound   bool              // it is created if no other seed has one
 	Warnings   []string
+}
+
+// Describe returns what a node must keep when it restarts by itself, where no operator would notice a failure.
+func (id *Identity) Describe(key *auth.Key) string {
+	return fmt.Sprintf("node %s at %s with key %s", id.Node, id.Listen, key.Young())
+}
+
+// checkSameNode fails unless running is "", or the description of the node that would start.
+func checkSameNode(running string, id *Identity) error {
+	if running == "" {
+		return nil
+	}
+	key, err := auth.LoadKey(id.KeyFile)
+	if err == nil && id.Describe(key) != running {
+		err = config.Invalid("the settings are for %s, and not for %s", id.Describe(key), running)
+	}
+	return err
 }
 
 // Check returns what a start with cfg would do, or the error with which it would refuse the data directory or a disk.
@@ -32,6 +51,9 @@ func Check(cfg config.Config) (*Preview, error) {
 	}}
 	id, err := setup.prepareIdentity(context.Background())
 	if err != nil {
+		return nil, err
+	}
+	if err := checkSameNode(cfg.Process.Running, id); err != nil {
 		return nil, err
 	}
 	p.Founds = known == nil && id.First

@@ -140,7 +140,7 @@ func (s *Server) config() node.Config {
 	}
 }
 
-func (s *Server) checkRestart(context.Context) error {
+func (s *Server) checkRestart(context.Context, string) error {
 	if s.broken.Load() {
 		return errors.New("its settings have a mistake")
 	}
