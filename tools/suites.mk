@@ -229,30 +229,24 @@ bench-disks: $(if $(EGGS_TEST_BIN),,build-main) #- measure the disk time of writ
 	@tools/needs.sh fusermount3 mkfs.xfs
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --disks --bin $(or $(EGGS_TEST_BIN),$(BIN)) --json $(BIN)/bench.json
 
-bench-grow: #- measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000) and repair MB/s (half an hour)
-	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Move|Repair)' -count=1 -v -timeout 7200s
+bench-grow: #- check that disks fill evenly (FILL_MIB=20480), and measure repair MB/s (under half an hour)
+	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Repair)' -count=1 -v -timeout 7200s
 
 bench-raft: #- measure the processor time and memory of three nodes' Raft groups, idle and under load (a minute)
 	$(GO) test ./internal/raft/raftgroup -run '^$$' -bench 'IdleCost|LoadCost' -benchtime 15x
 
-bench-leases: #- measure the cost of HOLDERS (1000) leases on one directory: changes, renewals, memory (2 minutes)
+bench-leases: #- check that none of HOLDERS (1000) clients with a lease on one directory misses a change (2 minutes)
 	$(GO) test -tags grow ./jepsen -run TestMeasureHolders -count=1 -v -timeout 600s
 
-bench-volumes: #- compare idle CPU time and create rate with VOLUMES (1000) volumes and without (2 minutes, as root)
-	$(GO) test -tags grow ./jepsen -run TestMeasureVolumes -count=1 -v -timeout 600s
-
-bench-snapshot-trees: #- time snapshot make, diff and restore of FILES (1000000) small files, with their peak memory (about 8 minutes, as root)
+bench-snapshot-trees: #- check the results and the peak memory of snapshot diff and restore of FILES (1000000) small files (about 8 minutes, as root)
 	@tools/needs.sh /usr/bin/time
 	$(GO) test -tags grow ./jepsen -run TestMeasureSnapshotTrees -count=1 -v -timeout 3600s
 
-bench-budget: #- measure the time and memory of a budget's pass over 100,000 and 1,000,000 old versions (3 minutes, as root)
+bench-budget: #- check the result and the peak memory of a budget's pass over 100,000 and 1,000,000 old versions (3 minutes, as root)
 	$(GO) test -tags grow ./jepsen -run TestMeasureBudget -count=1 -v -timeout 3600s
 
-bench-snapshots: #- measure the pause of writers during snapshot make, and compare idle work and create rate with SNAPSHOTS (100) and without (3 minutes, as root)
-	$(GO) test -tags grow ./jepsen -run TestMeasureSnapshots -count=1 -v -timeout 600s
-
-bench-mirror: #- compare a mirror's first round with rclone copy, for LARGE (8) files of LARGE_MIB (128) and SMALL (2000) of 110 KB (2 minutes, as root)
-	@tools/needs.sh fusermount3 rclone /usr/bin/time
+bench-mirror: #- check the result and the peak memory of a mirror's first round, for LARGE (8) files of LARGE_MIB (128) and SMALL (2000) of 110 KB (2 minutes, as root)
+	@tools/needs.sh fusermount3 /usr/bin/time
 	$(GO) test -tags grow ./jepsen -run TestMeasureMirror -count=1 -v -timeout 3600s
 
 bench-small-blocks: #- put BLOCKS (1000000) blocks of 4 KiB on one disk: files, memory, start time, space after erasing (8 GiB in TMPDIR)

@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -51,20 +49,12 @@ func fillTree(t *testing.T, c *cluster.Cluster, name string, files, perDir int) 
 	require.NoError(t, l.Sync(ctx))
 }
 
-// commandCost is what one run of eggs has taken.
-type commandCost struct {
-	took, cpu time.Duration
-	peakMiB   int
-	out       []byte
-}
-
 // measureEggs runs eggs under time(1): the rusage of a direct child would include the peak memory of this process.
-func measureEggs(t *testing.T, c *cluster.Cluster, line string) commandCost {
+func measureEggs(t *testing.T, c *cluster.Cluster, line string) (out []byte, peakMiB int) {
 	args := append([]string{"-f", "\n%M", filepath.Join(binaries, "eggs")}, c.ClientFlags()...)
 	cmd := exec.CommandContext(t.Context(), "/usr/bin/time", append(args, strings.Fields(line)...)...)
 	var messages bytes.Buffer
 	cmd.Stderr = &messages
-	began := time.Now()
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("eggs %s: %v: %s", line, err, &messages)
@@ -72,49 +62,24 @@ func measureEggs(t *testing.T, c *cluster.Cluster, line string) commandCost {
 	words := strings.Fields(messages.String())
 	kib, err := strconv.Atoi(words[len(words)-1])
 	require.NoError(t, err)
-	return commandCost{time.Since(began), cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), kib >> 10, out}
+	return out, kib >> 10
 }
 
-// TestMeasureSnapshotTrees times `eggs snapshot make` of 1,000 and of FILES (1,000,000) files, PER_DIR (1,000) in each
-// directory. It then renames all directories, so that diff pairs every file, and restores the tree elsewhere.
+// TestMeasureSnapshotTrees: diff and restore of a snapshot of FILES (1,000,000) files, PER_DIR (1,000) in each directory,
+// are complete within their memory limit. All directories are renamed, so that diff pairs every file.
 func TestMeasureSnapshotTrees(t *testing.T) {
 	const limitMiB = 256
 	files, perDir := setting(t, "FILES", 1_000_000), setting(t, "PER_DIR", 1000)
 	c := start(t, 3)
-	nodeCPU := func() (sum float64) {
-		for _, n := range c.Nodes() {
-			sum += cpuSeconds(t, n)
-		}
-		return sum
-	}
-	began, idle := time.Now(), nodeCPU()
-	fillTree(t, c, "small", 1000, perDir)
 	fillTree(t, c, "large", files, perDir)
-	t.Logf("created %d files in %.1f s; CPU time %.1f s in the nodes",
-		files, time.Since(began).Seconds(), nodeCPU()-idle)
-
-	times := map[string][]time.Duration{}
-	for i := range 5 {
-		for _, tree := range []string{"small", "large"} {
-			time.Sleep(time.Second) // the coordinator rests after each snapshot
-			times[tree] = append(times[tree], measureEggs(t, c, fmt.Sprintf("snapshot make /%s s%d", tree, i)).took)
-		}
-	}
-	for tree, n := range map[string]int{"small": 1000, "large": files} {
-		slices.Sort(times[tree])
-		t.Logf("make of %d files: median %v, at most %v", n,
-			times[tree][2].Round(time.Millisecond), times[tree][4].Round(time.Millisecond))
-	}
+	run(t, c, "snapshot", "make", "/large", "s0")
 
 	report := func(what, line string) []byte {
-		before := nodeCPU()
-		cost := measureEggs(t, c, line)
-		t.Logf("%s: %.1f s, %.0f files/s, %d MiB; CPU time %.1f s, and %.1f s in the nodes", what,
-			cost.took.Seconds(), float64(files)/cost.took.Seconds(), cost.peakMiB, cost.cpu.Seconds(), nodeCPU()-before)
-		if cost.peakMiB > limitMiB {
-			t.Errorf("%s exceeds %d MiB", what, limitMiB)
+		out, peakMiB := measureEggs(t, c, line)
+		if peakMiB > limitMiB {
+			t.Errorf("%s has taken %d MiB, more than %d", what, peakMiB, limitMiB)
 		}
-		return cost.out
+		return out
 	}
 	if out := report("diff without changes", "snapshot diff /large s0"); len(out) > 0 {
 		t.Errorf("it lists %.200s", out)

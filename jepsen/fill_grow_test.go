@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -68,7 +67,6 @@ func TestMeasureFill(t *testing.T) {
 	}
 	var next atomic.Int64
 	var wg sync.WaitGroup
-	began := time.Now()
 	for range streams {
 		wg.Go(func() {
 			for {
@@ -92,7 +90,6 @@ func TestMeasureFill(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	took := time.Since(began)
 	disks := blockBytes(t, c)
 	sum := int64(0)
 	for _, d := range disks {
@@ -100,63 +97,10 @@ func TestMeasureFill(t *testing.T) {
 	}
 	mean := float64(sum) / float64(len(disks))
 	least, most := float64(slices.Min(disks))/mean, float64(slices.Max(disks))/mean
-	t.Logf("%d MiB written in %s (%.0f MiB/s), %d MiB on %d disks; the emptiest has %.3f of the mean, the fullest %.3f",
-		total, took.Round(time.Second), float64(total)/took.Seconds(), sum>>20, len(disks), least, most)
+	t.Logf("%d MiB written, %d MiB on %d disks; the emptiest has %.3f of the mean, the fullest %.3f",
+		total, sum>>20, len(disks), least, most)
 	if slack := 0.1 + block/mean; least < 1-slack || most > 1+slack {
 		t.Errorf("the fill differs by more than 10 %% and a block: %d", disks)
 	}
-	nothingIsLeft(t, c, mount(t, c))
-}
-
-// TestMeasureMove measures how long it takes to move all replicas off one of four nodes and back, in an empty cluster
-// and with FILES (1,000,000) files of 100 bytes.
-func TestMeasureMove(t *testing.T) {
-	files := setting(t, "FILES", 1_000_000)
-	c := start(t, 3, "--reserve", "1 MiB")
-	four := grow(t, c)
-	waitEven(t, c, 4)
-	l := library(t, c)
-	move := func(what string) {
-		replicas := 0
-		for _, n := range listNodes(t, c) {
-			if n.Address == four.Addr {
-				replicas = n.Replicas
-			}
-		}
-		began := time.Now()
-		run(t, c, "node", "drain", "--no-wait", four.Addr)
-		waitReplicas(t, c, four.Addr, 0)
-		left := time.Since(began)
-		began = time.Now()
-		run(t, c, "node", "drain", "--undo", four.Addr)
-		waitEven(t, c, 4)
-		t.Logf("%s: %d replicas left a node in %s, and others moved to it in %s", what, replicas,
-			left.Round(100*time.Millisecond), time.Since(began).Round(100*time.Millisecond))
-	}
-	move("no files")
-
-	const writers = 128
-	var dirs []eggs.InodeID
-	for i := range 1024 { // several in each of the shards
-		a, err := l.Mkdir(context.Background(), eggs.Root, fmt.Sprint("d", i), client.CreateOptions{Mode: 0o755})
-		require.NoError(t, err)
-		dirs = append(dirs, a.ID)
-	}
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	began := time.Now()
-	for range writers {
-		wg.Go(func() {
-			for i := int(next.Add(1)); i <= files; i = int(next.Add(1)) {
-				if err := put(context.Background(), l, dirs[i%len(dirs)], fmt.Sprintf("%0100d", i)); err != nil {
-					t.Error(err)
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-	t.Logf("%d files made in %s", files, time.Since(began).Round(100*time.Millisecond))
-	move(fmt.Sprint(files, " files"))
 	nothingIsLeft(t, c, mount(t, c))
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // TestMeasureBudget runs a pass over a home whose old versions exceed its budget by a twentieth. It fails if that takes
-// more than 128 MiB, and prints the time for each version.
+// more than 128 MiB.
 func TestMeasureBudget(t *testing.T) {
 	const versionBytes, perDirectory, perRequest = 20, 20_000, 500
 	for _, n := range []int{100_000, 1_000_000} {
@@ -64,13 +64,11 @@ func TestMeasureBudget(t *testing.T) {
 				return err == nil && time.Until(time.Unix(0, reply.Time)) > eggs.ThinAfter
 			})
 
-			began := time.Now()
 			gc := exec.Command(binaries+"/eggs", append(c.ClientFlags(), "gc")...)
 			out, err := gc.CombinedOutput()
 			require.NoError(t, err)
-			took, peak := time.Since(began), gc.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10
-			cpu := gc.ProcessState.UserTime() + gc.ProcessState.SystemTime()
-			t.Logf("%d MiB; for each version %v, and %v of CPU time: %s", peak, took/time.Duration(n), cpu/time.Duration(n), out)
+			peak := gc.ProcessState.SysUsage().(*syscall.Rusage).Maxrss >> 10
+			t.Logf("%d MiB: %s", peak, out)
 			retains(func(bytes int) bool { return bytes <= budget*9/10+1 && bytes > budget*89/100 })
 			if peak > 128 {
 				t.Errorf("the pass has taken %d MiB", peak)

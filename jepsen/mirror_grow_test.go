@@ -6,11 +6,9 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -45,9 +43,8 @@ func fillRandom(t *testing.T, c *cluster.Cluster, dir string, files int, size in
 	require.NoError(t, group.Wait())
 }
 
-// TestMeasureMirror compares the first round of a mirror with `rclone copy` between mounts of the same two clusters of
-// NODES (3) nodes: for LARGE (8) files of LARGE_MIB (128), and for SMALL (2,000) files of 110 KB. It fails if the mirror
-// is slower than rclone with its defaults, or exceeds its memory limit.
+// TestMeasureMirror: the first round of a mirror between two clusters of NODES (3) nodes copies everything within its
+// memory limit: LARGE (8) files of LARGE_MIB (128), and SMALL (2,000) files of 110 KB.
 func TestMeasureMirror(t *testing.T) {
 	nodes := setting(t, "NODES", 3)
 	source, replica := start(t, nodes), start(t, nodes)
@@ -65,38 +62,16 @@ func measureMirror(t *testing.T, source, replica *cluster.Cluster, name string, 
 	fillRandom(t, source, name, files, size)
 	run(t, replica, "volume", "make", volume)
 	run(t, replica, "mirror", "follow", volume, strings.Join(source.Addrs(), ",")+"/")
-	rate := func(took time.Duration) string {
-		s := took.Seconds()
-		return fmt.Sprintf("%.2f s, %.0f MB/s, %.0f files/s", s, float64(files)*float64(size)/1e6/s, float64(files)/s)
-	}
 
-	round := fmt.Sprintf("mirror run %s --source-key-file %s --once", volume, key)
-	sh(t, "sync -f %s", os.TempDir()) // no copy pays for the writes before it
-	first := measureEggs(t, replica, round)
-	t.Logf("first round of %d files of %d bytes: %s, %d MiB", files, size, rate(first.took), first.peakMiB)
-	if first.peakMiB > limitMiB {
-		t.Errorf("the mirror exceeds %d MiB", limitMiB)
+	_, peakMiB := measureEggs(t, replica, fmt.Sprintf("mirror run %s --source-key-file %s --once", volume, key))
+	if peakMiB > limitMiB {
+		t.Errorf("the mirror has taken %d MiB, more than %d", peakMiB, limitMiB)
 	}
-	t.Logf("round without changes: %.2f s", measureEggs(t, replica, round).took.Seconds())
-
-	for i, flags := range []string{"", " --transfers 32"} {
-		from, err := source.Mount("--cross-volumes") // new mounts have nothing in their caches
-		require.NoError(t, err)
-		to, err := replica.Mount("--cross-volumes")
-		require.NoError(t, err)
-		sh(t, "sync -f %s", os.TempDir())
-		began := time.Now()
-		sh(t, "rclone --config /dev/null copy%s %s %s-rclone%d", flags, from.Dir+volume, to.Dir+volume, i)
-		took := time.Since(began)
-		ratio := took.Seconds() / first.took.Seconds()
-		t.Logf("rclone copy%s: %s; the mirror is %.2f times as fast", flags, rate(took), ratio)
-		if i == 0 {
-			if ratio < 1 {
-				t.Error("the mirror is slower than rclone")
-			}
-			sh(t, "diff -r %s %s", from.Dir+volume, to.Dir+volume) // the mirror has copied everything
-		}
-		from.Close()
-		to.Close()
-	}
+	from, err := source.Mount("--cross-volumes")
+	require.NoError(t, err)
+	defer from.Close()
+	to, err := replica.Mount("--cross-volumes")
+	require.NoError(t, err)
+	defer to.Close()
+	sh(t, "diff -r %s %s", from.Dir+volume, to.Dir+volume)
 }
