@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/jepsen/scenario"
 )
 
 // homeCopy has the type, permissions and content of each path in a home.
@@ -26,7 +27,7 @@ func (s *story) copyOf(m machine) homeCopy {
 			changing = append(changing, p.files...)
 		}
 	}
-	home, files := os.DirFS(m.dir), homeCopy{}
+	home, files := os.DirFS(m.Dir), homeCopy{}
 	require.NoError(s.t, fs.WalkDir(home, ".", func(name string, entry fs.DirEntry, err error) error {
 		isChanging := slices.ContainsFunc(changing, func(p string) bool { return strings.HasPrefix(name+"/", p) })
 		switch {
@@ -126,7 +127,7 @@ func (s *story) judge(want expectation) {
 func (s *story) checkPrograms() {
 	s.stopPrograms()
 	check := func(script, want string) {
-		if out, err := s.rescue.try(owner, script); err != nil || out != want {
+		if out, err := s.rescue.Try(scenario.Owner, script); err != nil || out != want {
 			s.t.Errorf("%s: printed %q, want %q; error: %v", script, out, want, err)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"eggsfs/jepsen/scenario"
 )
 
 // furniture is the home before the programs start. Some files have an earlier version, and one was removed on purpose.
@@ -138,7 +140,7 @@ func (s *story) workOn() {
 			do()
 		}
 	}
-	script := func(text string) func() { return func() { s.work.ok(owner, text) } }
+	script := func(text string) func() { return func() { s.work.OK(scenario.Owner, text) } }
 	removedTree := strings.HasPrefix(a.script, "rm -r")
 	further("a job creates the tree again", removedTree, script("mkdir "+target+"; echo new >"+target+"/new.out"))
 	further("an edit of the replaced file", a.remedy == replacedFile, script(saveInVim+target))

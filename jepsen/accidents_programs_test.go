@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/jepsen/scenario"
 )
 
 const saveInVim = "vim -N -u NONE -i NONE --not-a-term -c 'normal Oline' -c wq "
@@ -70,10 +71,10 @@ func (p *program) stop() {
 
 // furnish fills the home, and starts its programs.
 func (s *story) furnish() {
-	s.work.ok(owner, furniture)
+	s.work.OK(scenario.Owner, furniture)
 	repeat := func(script string, files ...string) *program {
 		p := &program{s: s, files: files, step: func() error {
-			if out, err := s.work.try(owner, script); err != nil {
+			if out, err := s.work.Try(scenario.Owner, script); err != nil {
 				return fmt.Errorf("%s: %w\n%s", script, err, out)
 			}
 			return nil
@@ -107,7 +108,8 @@ type database struct {
 }
 
 func (s *story) openDatabase(file, journalMode string) {
-	words := append(strings.Fields(string(owner)), "sqlite3", "-bail", "-init", "/dev/null", s.work.dir+"/"+file)
+	words := append(strings.Fields(string(scenario.Owner)), "sqlite3", "-bail", "-init", "/dev/null",
+		s.work.Dir+"/"+file)
 	shell := exec.Command(words[0], words[1:]...)
 	input, err := shell.StdinPipe()
 	require.NoError(s.t, err)

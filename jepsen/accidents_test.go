@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/jepsen/scenario"
 )
 
 // storiesAtOnce bounds the seeds in progress. They mostly sleep, and this many keep two processors busy.
@@ -50,24 +51,24 @@ func TestAccidents(t *testing.T) {
 
 // machine is a mount. The file user.key in its top folder is the user's copy of its key.
 type machine struct {
-	login
+	scenario.Login
 	name string
 }
 
 // startMachines returns two pairs of mounts. Each pair shares a client key, and has one mount with write-behind.
 func startMachines(t *testing.T, nodeFlags ...string) (machines []machine) {
-	c := startInMemory(t, 1, append(nodeFlags, "--reserve", "1MiB")...)
-	sh(t, "chmod 755 %s/../..", filepath.Dir(c.Key()))
-	run(t, c, "mkdir", "/home")
-	run(t, c, "policy", "set", "/home", "files=changeable", "snapshot=7d")
+	c := scenario.StartInMemory(t, 1, append(nodeFlags, "--reserve", "1MiB")...)
+	scenario.Sh(t, "chmod 755 %s/../..", filepath.Dir(c.Key()))
+	scenario.Run(t, c, "mkdir", "/home")
+	scenario.Run(t, c, "policy", "set", "/home", "files=changeable", "snapshot=7d")
 	for _, key := range []string{"key A", "key B"} {
-		plain := loginOf(t, c, binaries, "--block-tls", "on")
-		sh(t, "cd %s; install -o 2001 -m 600 key user.key", plain.top)
-		m, err := c.Mount("--block-tls", "on", "--write-behind", "--key-file", plain.top+"/key")
+		plain := scenario.LoginOf(t, c, scenario.Binaries(), "--block-tls", "on")
+		scenario.Sh(t, "cd %s; install -o 2001 -m 600 key user.key", plain.Top)
+		m, err := c.Mount("--block-tls", "on", "--write-behind", "--key-file", plain.Top+"/key")
 		require.NoError(t, err)
 		t.Cleanup(m.Close)
 		behind := plain
-		behind.mount = m.Dir
+		behind.Mount = m.Dir
 		machines = append(machines, machine{plain, key}, machine{behind, key + " and write-behind"})
 	}
 	return machines
@@ -98,8 +99,8 @@ func newStory(t *testing.T, n uint64, machines []machine) *story {
 	i := s.random.IntN(len(machines))
 	s.work = machines[i]
 	s.rescue = machines[i^oneOf(s, 0, 0, 0, 1, 1, 2, 3)] // the same machine, the same key, or another key
-	s.work.login = s.work.home(t, fmt.Sprint("/home/", n), "quota=100GiB", budget)
-	s.rescue.t, s.rescue.path, s.rescue.dir = t, s.work.path, s.rescue.mount+s.work.path
+	s.work.Login = s.work.Home(t, fmt.Sprint("/home/", n), "quota=100GiB", budget)
+	s.rescue.T, s.rescue.Path, s.rescue.Dir = t, s.work.Path, s.rescue.Mount+s.work.Path
 	s.tell("%s=%d: she works on the machine with %s", seed.Variable, n, s.work.name)
 	return s
 }
@@ -119,7 +120,7 @@ func (s *story) awaitBudget() {
 	s.stopPrograms()
 	s.began, s.ended = s.began.Add(-budgetDelay), s.ended.Add(-budgetDelay)
 	require.NoError(s.t, os.WriteFile(s.clockFile, []byte("0"), 0o644))
-	s.work.await("eggs snapshots " + s.accident.erased + " | grep ^erased")
+	s.work.Await("eggs snapshots " + s.accident.erased + " | grep ^erased")
 }
 
 func oneOf[T any](s *story, choices ...T) T { return choices[s.random.IntN(len(choices))] }
@@ -136,7 +137,7 @@ func (s *story) play() {
 	defer s.stopPrograms()
 	s.furnish()
 	if s.accident.erased != "" {
-		s.work.ok(owner, "head -c 20M /dev/urandom >"+s.accident.erased)
+		s.work.OK(scenario.Owner, "head -c 20M /dev/urandom >"+s.accident.erased)
 	}
 	s.pause(1, 2)
 	lastMoment := s.vacate()
@@ -146,7 +147,7 @@ func (s *story) play() {
 
 	s.tell("the accident, in %s: %s", s.accident.dir, s.accident.script)
 	s.began = time.Now()
-	s.work.ok(owner, "cd "+s.accident.dir+"; "+s.accident.script)
+	s.work.OK(scenario.Owner, "cd "+s.accident.dir+"; "+s.accident.script)
 	s.ended = time.Now()
 
 	s.workOn()

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"eggsfs/jepsen/scenario"
 )
 
 // undelete runs the command of the users' page. If she then lacks content, it runs one of the offered commands.
@@ -22,19 +24,20 @@ func (s *story) undelete(want expectation) {
 			dir, target = ".", "."
 		}
 	}
-	setup := "cd " + dir + "; export EGGS_CLUSTER=" + strings.Join(s.rescue.c.Addrs(), ",")
+	setup := "cd " + dir + "; export EGGS_CLUSTER=" + strings.Join(s.rescue.Cluster.Addrs(), ",")
 	rights := oneOf(s, "no key", "no key", "a key", "a key and absolute paths")
 	if rights != "no key" {
-		setup += " EGGS_KEY_FILE=" + s.rescue.top + "/user.key"
+		setup += " EGGS_KEY_FILE=" + s.rescue.Top + "/user.key"
 	}
 	if rights == "a key and absolute paths" {
-		target = path.Join(s.rescue.path, dir, target)
+		target = path.Join(s.rescue.Path, dir, target)
 	}
 	s.tell("she is in %s on the machine with %s, and has %s", dir, s.rescue.name, rights)
 	enter := func(command string) (stderr string) {
 		const divider = "standard output:"
-		out := s.rescue.ok(owner, fmt.Sprintf(`%s; set +e; out=$(%s); printf 'exit code %%d, %s\n%%s' $? "$out"`,
-			setup, command, divider))
+		out := s.rescue.OK(scenario.Owner,
+			fmt.Sprintf(`%s; set +e; out=$(%s); printf 'exit code %%d, %s\n%%s' $? "$out"`,
+				setup, command, divider))
 		s.tell("$ %s\n%s", command, out)
 		stderr, _, _ = strings.Cut(out, divider)
 		return stderr

@@ -7,27 +7,28 @@ import (
 
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
+	"eggsfs/jepsen/scenario"
 )
 
 // TestRestoreAfterPurge: the backup has old versions whose blocks were erased afterwards. They kept the confirmed
 // cluster unavailable until they expired.
 func TestRestoreAfterPurge(t *testing.T) {
 	t.Parallel()
-	c := startInMemory(t, 1, "--block-services", "6")
+	c := scenario.StartInMemory(t, 1, "--block-services", "6")
 	src, safe := t.TempDir(), filepath.Join(t.TempDir(), "eggs.backup")
-	sh(t, "head -c 300000 /dev/urandom >%s/f", src)
-	run(t, c, "mkdir", "/d")
+	scenario.Sh(t, "head -c 300000 /dev/urandom >%s/f", src)
+	scenario.Run(t, c, "mkdir", "/d")
 	for _, name := range []string{"/purged", "/d/purged", "/deleted", "/current"} {
-		run(t, c, "put", src+"/f", name)
+		scenario.Run(t, c, "put", src+"/f", name)
 	}
-	run(t, c, "rm", "-r", "/purged", "/d", "/deleted")
-	run(t, c, "backup", safe)
-	run(t, c, "gc", "--now", "--yes", "/purged", "/d")
+	scenario.Run(t, c, "rm", "-r", "/purged", "/d", "/deleted")
+	scenario.Run(t, c, "backup", safe)
+	scenario.Run(t, c, "gc", "--now", "--yes", "/purged", "/d")
 
 	n := c.Node(0)
 	require.NoError(t, n.Stop())
-	sh(t, "cd %s && mkdir old && mv node.json raft.log raft.log.journal state old/", n.Data)
-	run(t, c, "restore", safe, "--data", n.Data, "--", "--listen", n.Addr, "--http", n.HTTP,
+	scenario.Sh(t, "cd %s && mkdir old && mv node.json raft.log raft.log.journal state old/", n.Data)
+	scenario.Run(t, c, "restore", safe, "--data", n.Data, "--", "--listen", n.Addr, "--http", n.HTTP,
 		"--key-file", c.Key(), "--block-services", "6")
 	require.NoError(t, c.Start(t.Context()))
 	status := func() string {
@@ -41,11 +42,11 @@ func TestRestoreAfterPurge(t *testing.T) {
 	if _, err := c.Eggs(t.Context(), "gc", "--lost", "--yes"); err == nil {
 		t.Error("gc --lost has not waited for the confirmation")
 	}
-	run(t, c, "cluster", "set", "retire-after=1h")
+	scenario.Run(t, c, "cluster", "set", "retire-after=1h")
 	wait.Until(t, "the cluster is healthy", func() bool { return strings.Contains(status(), "is healthy") })
-	run(t, c, "undelete", "/deleted")
+	scenario.Run(t, c, "undelete", "/deleted")
 	for _, name := range []string{"/deleted", "/current"} {
-		run(t, c, "get", name, src+name)
-		sh(t, "cmp %[1]s/f %[1]s%[2]s", src, name)
+		scenario.Run(t, c, "get", name, src+name)
+		scenario.Sh(t, "cmp %[1]s/f %[1]s%[2]s", src, name)
 	}
 }

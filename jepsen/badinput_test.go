@@ -20,6 +20,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
@@ -29,7 +30,7 @@ func refused(t *testing.T, want string, args ...string) {
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
 	args = append(args, "--http", "off")
-	out, err := exec.CommandContext(ctx, filepath.Join(binaries, "eggsnode"), args...).CombinedOutput()
+	out, err := exec.CommandContext(ctx, filepath.Join(scenario.Binaries(), "eggsnode"), args...).CombinedOutput()
 	if err == nil || ctx.Err() != nil {
 		t.Fatalf("eggsnode %q was not refused (%v):\n%s", args, err, out)
 	}
@@ -45,7 +46,7 @@ func refused(t *testing.T, want string, args ...string) {
 // it is healthy: an idle follower that waits for the commit index was once reported as not ready.
 func TestBadInput(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1)
+	c := scenario.Start(t, 1)
 	n := c.Node(0)
 	pid := n.PID()
 	free := func() string { a, err := cluster.FreeAddr(); require.NoError(t, err); return a }
@@ -66,7 +67,7 @@ func TestBadInput(t *testing.T) {
 	t.Run("joining without the key", func(t *testing.T) {
 		refused(t, "the cluster's key is not there", "--data", other+"/nokey", "--listen", free(), "--join", n.Addr)
 	})
-	second := start(t, 1)
+	second := scenario.Start(t, 1)
 	t.Run("joining with another cluster's key", func(t *testing.T) {
 		refused(t, "not the key of this cluster", "--data", other+"/wrongkey", "--listen", free(), "--join", n.Addr,
 			"--key-file", second.Key())
@@ -89,8 +90,8 @@ func TestBadInput(t *testing.T) {
 	if n.PID() != pid {
 		t.Fatal("the node ended meanwhile")
 	}
-	waitHealthy(t, c)
-	nothingIsLeft(t, c, mount(t, c))
+	scenario.WaitHealthy(t, c)
+	scenario.NothingIsLeft(t, c, scenario.Mount(t, c))
 }
 
 // garbage sends bytes of other protocols to a node's port. The node reports the reason or closes the connection, and
@@ -185,19 +186,19 @@ func strangers(t *testing.T, c *cluster.Cluster, addr string) {
 	_, err = io.WriteString(plain, wire.PlainBlockMagic)
 	require.NoError(t, err)
 	require.NoError(t, wire.WriteBlockFrame(plain, &wire.BlockRequest{Op: &wire.BlockRequest_List{
-		List: &wire.ListBlocks{Disk: library(t, c).Routes().Disks[0].Id},
+		List: &wire.ListBlocks{Disk: scenario.Library(t, c).Routes().Disks[0].Id},
 	}}))
 	var answer wire.BlockReply
 	require.NoError(t, wire.ReadBlockFrame(bufio.NewReader(plain), &answer))
 	if err := answer.Error.AsError(); eggs.KindOf(err) != eggs.Permission || len(answer.Blocks) > 0 {
 		t.Errorf("listing blocks without a key: %v, %d blocks", err, len(answer.Blocks))
 	}
-	out, err := exec.CommandContext(ctx, filepath.Join(binaries, "eggs"),
+	out, err := exec.CommandContext(ctx, filepath.Join(scenario.Binaries(), "eggs"),
 		"--cluster", addr, "--key-file", other, "status").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), auth.NotThisKey) {
 		t.Errorf("eggs with a wrong key: %v: %s", err, out)
 	}
-	out, err = exec.CommandContext(ctx, filepath.Join(binaries, "eggsfuse"),
+	out, err = exec.CommandContext(ctx, filepath.Join(scenario.Binaries(), "eggsfuse"),
 		"--key-file", other, addr, t.TempDir()).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), auth.NotThisKey) {
 		t.Errorf("eggsfuse with a wrong key: %v: %s", err, out)
@@ -208,8 +209,8 @@ func strangers(t *testing.T, c *cluster.Cluster, addr string) {
 // so. No acknowledged file is lost.
 func TestForeignAndDamagedFolders(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1)
-	mnt := mount(t, c)
+	c := scenario.Start(t, 1)
+	mnt := scenario.Mount(t, c)
 	kept := newLargeFiles(1)
 	kept.write(t, mnt)
 	n := c.Node(0)
@@ -253,8 +254,8 @@ func TestForeignAndDamagedFolders(t *testing.T) {
 		whole, err := os.ReadFile(blocks + "04/identity")
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(blocks+"04/identity", whole[:len(whole)/2], 0o600))
-		startNode(t, n)
-		waitEggs(t, c, "three disks do not serve, and the swapped ones do", func(out string) bool {
+		scenario.StartNode(t, n)
+		scenario.WaitEggs(t, c, "three disks do not serve, and the swapped ones do", func(out string) bool {
 			return strings.Count(out, "does not serve") == 3
 		}, "-o", "json", "status")
 		require.NoError(t, n.Stop())
@@ -267,9 +268,9 @@ func TestForeignAndDamagedFolders(t *testing.T) {
 		require.NoError(t, os.Rename(blocks+"01", blocks+"00"))
 		require.NoError(t, os.Rename(blocks+"x", blocks+"01"))
 	})
-	startNode(t, n)
+	scenario.StartNode(t, n)
 	kept.compare(t, c, "after all that")
-	nothingIsLeft(t, c, mnt)
+	scenario.NothingIsLeft(t, c, mnt)
 }
 
 // TestFullDisk: when only the reserve is free, a writer gets ENOSPC and the cluster stays up. After files are removed and
@@ -278,15 +279,18 @@ func TestFullDisk(t *testing.T) {
 	needs.Mount(t)
 	t.Parallel()
 	dir := t.TempDir()
-	sh(t, "mount -t tmpfs -o size=200m none %s", dir)
-	t.Cleanup(func() { sh(t, "umount -l %s", dir) })
-	c, err := cluster.New(cluster.Config{Bin: binaries, Dir: dir, Nodes: 1, Args: []string{"--reserve", "64MiB"}})
+	scenario.Sh(t, "mount -t tmpfs -o size=200m none %s", dir)
+	t.Cleanup(func() { scenario.Sh(t, "umount -l %s", dir) })
+	c, err := cluster.New(cluster.Config{
+		Bin: scenario.Binaries(), Dir: dir, Nodes: 1,
+		Args: []string{"--reserve", "64MiB"},
+	})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	require.NoError(t, c.Start(t.Context()))
-	mnt := mount(t, c)
+	mnt := scenario.Mount(t, c)
 	require.NoError(t, os.WriteFile(mnt+"/small", []byte("small"), 0o644))
-	out := sh(t, "dd if=/dev/urandom of=%s/big bs=1M count=400 2>&1 || true", mnt)
+	out := scenario.Sh(t, "dd if=/dev/urandom of=%s/big bs=1M count=400 2>&1 || true", mnt)
 	if !strings.Contains(out, "No space left") {
 		t.Fatalf("a full disk says: %s", out)
 	}
@@ -297,10 +301,10 @@ func TestFullDisk(t *testing.T) {
 		t.Fatalf("small reads %q, %v", b, err)
 	}
 	require.NoError(t, os.Mkdir(mnt+"/dir", 0o755))
-	nothingIsLeft(t, c, mnt)
+	scenario.NothingIsLeft(t, c, mnt)
 	for limit := time.Now().Add(cluster.ReadyLimit); ; time.Sleep(200 * time.Millisecond) {
 		// Other nodes learn by gossip that a disk has space again.
-		out := sh(t, "dd if=/dev/urandom of=%s/fits bs=1M count=20 2>&1 || true", mnt)
+		out := scenario.Sh(t, "dd if=/dev/urandom of=%s/fits bs=1M count=20 2>&1 || true", mnt)
 		if st, err := os.Stat(mnt + "/fits"); err == nil && st.Size() == 20<<20 {
 			break
 		}
@@ -308,5 +312,5 @@ func TestFullDisk(t *testing.T) {
 			t.Fatalf("with free space again: %s", out)
 		}
 	}
-	nothingIsLeft(t, c, mnt)
+	scenario.NothingIsLeft(t, c, mnt)
 }

@@ -16,6 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
@@ -27,7 +28,7 @@ func TestMeasureBudget(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			clock := filepath.Join(t.TempDir(), "clock")
 			require.NoError(t, os.WriteFile(clock, []byte("0"), 0o644))
-			c := start(t, 1, "--gc-interval", "1000h", "--unsafe-test-knobs", "--test-clock-file", clock)
+			c := scenario.Start(t, 1, "--gc-interval", "1000h", "--unsafe-test-knobs", "--test-clock-file", clock)
 			l, err := c.Client(t.Context())
 			require.NoError(t, err)
 			defer l.Close()
@@ -58,13 +59,13 @@ func TestMeasureBudget(t *testing.T) {
 			retains(func(bytes int) bool { return bytes == n*versionBytes })
 			require.NoError(t, os.WriteFile(clock, fmt.Append(nil, int64(11*time.Minute)), 0o644))
 			budget := n * versionBytes * 20 / 21
-			run(t, c, "policy", "set", "/home", fmt.Sprint("history=", budget))
+			scenario.Run(t, c, "policy", "set", "/home", fmt.Sprint("history=", budget))
 			wait.Until(t, "the node to follow its clock", func() bool {
 				reply, err := l.Shard(t.Context(), home.ID.Shard())
 				return err == nil && time.Until(time.Unix(0, reply.Time)) > eggs.ThinAfter
 			})
 
-			gc := exec.Command(binaries+"/eggs", append(c.ClientFlags(), "gc")...)
+			gc := exec.Command(scenario.Binaries()+"/eggs", append(c.ClientFlags(), "gc")...)
 			out, err := gc.CombinedOutput()
 			require.NoError(t, err)
 			peak := gc.ProcessState.SysUsage().(*syscall.Rusage).Maxrss >> 10

@@ -23,6 +23,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // buildWithPanics returns a folder of programs whose eggsnode has mutants.Panics.
@@ -36,7 +37,7 @@ func buildWithPanics(t *testing.T) string {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	sh(t, `cp %s/eggs %s`, binaries, bin)
+	scenario.Sh(t, `cp %s/eggs %s`, scenario.Binaries(), bin)
 	return bin
 }
 
@@ -47,30 +48,30 @@ func TestOneBug(t *testing.T) {
 	needs.Time(t)
 	traces := filepath.Join(t.TempDir(), "traces")
 	require.NoError(t, os.WriteFile(traces, nil, 0o600))
-	c := startBelow(t, os.TempDir(), cluster.Config{
+	c := scenario.StartBelow(t, os.TempDir(), cluster.Config{
 		Bin: buildWithPanics(t), Nodes: 3, Args: []string{"--gc-interval", "1s", "--reserve", "1 MiB"},
 		Env: []string{patch.Variable + "=" + mutants.Panics.Name, programs.TracesVariable + "=" + traces},
 	})
-	waitHealthy(t, c)
+	scenario.WaitHealthy(t, c)
 	for _, n := range c.Nodes() { // as after hours with the bug, so that the test need not wait for gaps between restarts
 		require.NoError(t, n.Stop())
 		record := fmt.Appendf(nil, `{"retries": {"count": 20, "last": %d}}`, time.Now().UnixNano())
 		require.NoError(t, os.WriteFile(filepath.Join(n.Data, "outages.json"), record, 0o600))
-		startNode(t, n)
+		scenario.StartNode(t, n)
 	}
-	waitHealthy(t, c)
+	scenario.WaitHealthy(t, c)
 	cl, err := c.Client(t.Context())
 	require.NoError(t, err)
 	defer cl.Close()
 	anna := mkdirOutsideRootShard(t, cl)
 	content := filepath.Join(t.TempDir(), "content")
-	sh(t, "head -c 3M /dev/urandom >%s", content)
-	run(t, c, "policy", "set", "--yes", "/", "snapshot=1s")
-	run(t, c, "put", content, anna+"/kept")
-	run(t, c, "put", content, "/bug-in-collector")
-	run(t, c, "rm", "/bug-in-collector")
-	waitOutput(t, c, "has met a bug in internal/maintenance/gc.(*history).name", "status")
-	run(t, c, "ln", "-s", "bug-in-query", "/link")
+	scenario.Sh(t, "head -c 3M /dev/urandom >%s", content)
+	scenario.Run(t, c, "policy", "set", "--yes", "/", "snapshot=1s")
+	scenario.Run(t, c, "put", content, anna+"/kept")
+	scenario.Run(t, c, "put", content, "/bug-in-collector")
+	scenario.Run(t, c, "rm", "/bug-in-collector")
+	scenario.WaitOutput(t, c, "has met a bug in internal/maintenance/gc.(*history).name", "status")
+	scenario.Run(t, c, "ln", "-s", "bug-in-query", "/link")
 	if _, err := c.Eggs(t.Context(), "ls", "-l", "/"); err == nil || !strings.Contains(err.Error(), "internal error") {
 		t.Errorf("the query ended with %v", err)
 	}
@@ -80,14 +81,15 @@ func TestOneBug(t *testing.T) {
 	if cancel(); err == nil {
 		t.Fatal("the mkdir has succeeded")
 	}
-	waitOutput(t, c, "a bug has stopped 1 of 257 groups", "status")
-	status := run(t, c, "status")
+	scenario.WaitOutput(t, c, "a bug has stopped 1 of 257 groups", "status")
+	status := scenario.Run(t, c, "status")
 	named := regexp.MustCompile(`raftshard\.\(\*Machine\)\.Apply has stopped replicas on node .*: group \d+ at entry \d+`)
 	if !named.MatchString(status) || strings.Contains(status, "bug-in-") {
 		t.Errorf("the status:\n%s", status)
 	}
-	run(t, c, "bench", "--only", "mkdir", "--count", "8500", "--callers", "128", "--dirs", "1", "--keep", "dirs") // all shards
-	waitOutput(t, c, "more transactions", "status")
+	scenario.Run(t, c, "bench", "--only", "mkdir", "--count", "8500", "--callers", "128", "--dirs", "1",
+		"--keep", "dirs") // all shards
+	scenario.WaitOutput(t, c, "more transactions", "status")
 
 	nodes := c.Nodes() // those that have met the bug come first, as the runbook says
 	if !strings.Contains(nodes[0].LastLog(), "has stopped a replica") {
@@ -97,26 +99,26 @@ func TestOneBug(t *testing.T) {
 		if n.Err() != nil {
 			t.Fatalf("%s has ended: %v", n.Name(), n.Err())
 		}
-		waitOutput(t, c, "", "node", "ok-to-stop", n.Addr)
+		scenario.WaitOutput(t, c, "", "node", "ok-to-stop", n.Addr)
 		require.NoError(t, n.Stop())
 		if i == 0 {
 			checkRescue(t, c, n)
-			startNode(t, n) // with the same program
+			scenario.StartNode(t, n) // with the same program
 			awaitProbe(t, n, "/readyz?redundant")
 			require.NoError(t, n.Stop())
 		}
-		n.Bin = binaries
-		startNode(t, n)
+		n.Bin = scenario.Binaries()
+		scenario.StartNode(t, n)
 	}
-	waitHealthy(t, c)
+	scenario.WaitHealthy(t, c)
 	want, err := os.ReadFile(content)
 	require.NoError(t, err)
-	if got := run(t, c, "cat", anna+"/kept"); got != string(want) {
+	if got := scenario.Run(t, c, "cat", anna+"/kept"); got != string(want) {
 		t.Errorf("the file in the stopped shard has changed: %d bytes, want %d", len(got), len(want))
 	}
-	waitOutput(t, c, "bug-in-apply", "ls", anna)
-	run(t, c, "scrub", anna)
-	run(t, c, "fsck")
+	scenario.WaitOutput(t, c, "bug-in-apply", "ls", anna)
+	scenario.Run(t, c, "scrub", anna)
+	scenario.Run(t, c, "fsck")
 	text, err := os.ReadFile(traces)
 	require.NoError(t, err)
 	if all := strings.Count(string(text), "[contained]"); all < 3 || all != strings.Count(string(text), "panic: planted") {
@@ -132,15 +134,15 @@ func TestNodeTriesAgain(t *testing.T) {
 	traces := filepath.Join(dir, "traces")
 	require.NoError(t, os.WriteFile(traces, nil, 0o600))
 	start := func(settings string) *cluster.Cluster {
-		sh(t, "echo 'reserve: 1 MiB' >%s/%s", dir, settings)
-		return startBelow(t, os.TempDir(), cluster.Config{
+		scenario.Sh(t, "echo 'reserve: 1 MiB' >%s/%s", dir, settings)
+		return scenario.StartBelow(t, os.TempDir(), cluster.Config{
 			Bin: bin, Nodes: 1, Args: []string{"--config", filepath.Join(dir, settings)},
 			Env: []string{patch.Variable + "=" + mutants.Panics.Name, programs.TracesVariable + "=" + traces},
 		})
 	}
 	good, edited, keyless := start("good.yaml"), start("edited.yaml"), start("keyless.yaml")
 	key := keyless.Key()
-	sh(t, "echo 'reserv: 1 MiB' >%s/edited.yaml; ln -sf /bin/false %s/eggsnode", dir, bin)
+	scenario.Sh(t, "echo 'reserv: 1 MiB' >%s/edited.yaml; ln -sf /bin/false %s/eggsnode", dir, bin)
 	for _, c := range []*cluster.Cluster{good, edited, keyless} {
 		cl, err := c.Client(t.Context())
 		require.NoError(t, err)
@@ -148,23 +150,23 @@ func TestNodeTriesAgain(t *testing.T) {
 		anna, err := cl.Walk(t.Context(), mkdirOutsideRootShard(t, cl))
 		require.NoError(t, err)
 		if c == keyless {
-			sh(t, "mv %s %[1]s.away", key)
+			scenario.Sh(t, "mv %s %[1]s.away", key)
 		}
 		go cl.Symlink(t.Context(), anna.ID, "link", "bug-in-apply", client.CreateOptions{}) // it waits for the shard
 	}
 	wait.Until(t, "the node misses its key", func() bool {
 		return strings.Contains(keyless.Nodes()[0].LastLog(), "does not restart for its stopped replica")
 	})
-	sh(t, "mv %s.away %[1]s", key)
-	waitOutput(t, good, ", last for a bug in raftshard", "status")
-	waitOutput(t, good, "a bug has stopped 1 of 257 groups", "status")
-	if name := sh(t, "cat /proc/%d/comm", good.Nodes()[0].PID()); strings.TrimSpace(name) != "eggsnode" {
+	scenario.Sh(t, "mv %s.away %[1]s", key)
+	scenario.WaitOutput(t, good, ", last for a bug in raftshard", "status")
+	scenario.WaitOutput(t, good, "a bug has stopped 1 of 257 groups", "status")
+	if name := scenario.Sh(t, "cat /proc/%d/comm", good.Nodes()[0].PID()); strings.TrimSpace(name) != "eggsnode" {
 		t.Errorf("the process is called %q", name)
 	}
-	waitOutput(t, edited, "but 'eggsnode --check' fails", "status")
-	run(t, good, "stat", "/")
-	run(t, edited, "stat", "/")
-	run(t, keyless, "stat", "/")
+	scenario.WaitOutput(t, edited, "but 'eggsnode --check' fails", "status")
+	scenario.Run(t, good, "stat", "/")
+	scenario.Run(t, edited, "stat", "/")
+	scenario.Run(t, keyless, "stat", "/")
 }
 
 func mkdirOutsideRootShard(t *testing.T, cl *client.Client) (path string) {
@@ -181,12 +183,12 @@ func mkdirOutsideRootShard(t *testing.T, cl *client.Client) (path string) {
 // checkRescue makes a backup of a stopped node that has the entry in its log.
 func checkRescue(t *testing.T, c *cluster.Cluster, n *cluster.Node) {
 	file := filepath.Join(t.TempDir(), "rescue.backup")
-	out := sh(t, "%s=%s %s= %s/eggsnode --data %s --export %s 2>&1", // eggs would drop the variables
+	out := scenario.Sh(t, "%s=%s %s= %s/eggsnode --data %s --export %s 2>&1", // eggs would drop the variables
 		patch.Variable, mutants.Panics.Name, programs.TracesVariable, n.Bin, n.Data, file)
 	if !regexp.MustCompile(`does not have entries \d+ to \d+ of group \d+: internal error in raftshard`).MatchString(out) {
 		t.Errorf("eggs backup --data:\n%s", out)
 	}
-	run(t, c, "restore", "--check", file)
+	scenario.Run(t, c, "restore", "--check", file)
 }
 
 func awaitProbe(t *testing.T, n *cluster.Node, path string) {
@@ -197,7 +199,7 @@ func awaitProbe(t *testing.T, n *cluster.Node, path string) {
 		}
 		defer r.Body.Close()
 		if text, _ := io.ReadAll(r.Body); r.StatusCode != http.StatusOK {
-			time.Sleep(pollPause)
+			time.Sleep(scenario.PollPause)
 			return fmt.Errorf("%s", text)
 		}
 		return nil

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // TestClockAnHourAhead: the leader's clock sets the time of its group, which never goes back. A clock that is an hour
@@ -25,7 +26,7 @@ func TestClockAnHourAhead(t *testing.T) {
 	dir := t.TempDir()
 	shift := filepath.Join(dir, "clock")
 	c, err := cluster.New(cluster.Config{
-		Bin: binaries, Dir: filepath.Join(dir, "c"), Nodes: 3,
+		Bin: scenario.Binaries(), Dir: filepath.Join(dir, "c"), Nodes: 3,
 		NodeArgs: func(node int) []string { // each node has a clock of its own
 			return []string{"--unsafe-test-knobs", "--test-clock-file", fmt.Sprintf("%s-%d", shift, node)}
 		},
@@ -44,17 +45,17 @@ func TestClockAnHourAhead(t *testing.T) {
 		t.Helper()
 		wait.Until(t, what, func() bool {
 			files++
-			require.NoError(t, put(ctx, l, eggs.Root, fmt.Sprint(files))) // writes continue
+			require.NoError(t, scenario.Put(ctx, l, eggs.Root, fmt.Sprint(files))) // writes continue
 			return ok()
 		})
 	}
 	until("it leads", func() bool { return leads() > 60 })
 	require.NoError(t, os.WriteFile(shift+"-0", []byte(fmt.Sprint(int64(time.Hour))), 0o644))
 	until("it leads nothing", func() bool { return leads() == 0 })
-	waitOutput(t, c, "ahead of the others", "status")
+	scenario.WaitOutput(t, c, "ahead of the others", "status")
 	require.NoError(t, os.WriteFile(shift+"-0", []byte("0"), 0o644))
 	until("it leads again", func() bool { return leads() > 60 })
-	nothingIsLeft(t, c, mount(t, c))
+	scenario.NothingIsLeft(t, c, scenario.Mount(t, c))
 }
 
 // led returns how many shards a node leads, by the client's cluster map.

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 func freePort(t *testing.T) string {
@@ -36,8 +37,8 @@ func startDev(t *testing.T, data, mnt, port string, signal syscall.Signal) (inte
 		text, _ := os.ReadFile(out.Name())
 		return string(text)
 	}
-	dev := exec.Command(filepath.Join(binaries, "eggs"), "dev", "--nodes", "1", "--data", data, "--mount", mnt,
-		"--port", port, "--http-port", freePort(t))
+	dev := exec.Command(filepath.Join(scenario.Binaries(), "eggs"), "dev", "--nodes", "1", "--data", data,
+		"--mount", mnt, "--port", port, "--http-port", freePort(t))
 	dev.Stdout, dev.Stderr = out, out
 	require.NoError(t, dev.Start())
 	interrupt = func() {
@@ -72,10 +73,10 @@ func testDevSavesOpenFiles(t *testing.T, signal syscall.Signal) {
 	// Not parallel: a process that another test forks would hold the open files too.
 	needs.Mount(t)
 	data, mnt, port := t.TempDir(), t.TempDir(), freePort(t)
-	eggs := binaries + "/eggs --key-file " + data + "/cluster.key --cluster 127.0.0.1:" + port
+	eggs := scenario.Binaries() + "/eggs --key-file " + data + "/cluster.key --cluster 127.0.0.1:" + port
 	interrupt := startDev(t, data, mnt, port, signal)
-	sh(t, "%s/eggs dev --data %s --port %s 2>&1 | grep 'is running there'", binaries, data, port)
-	sh(t, "%[1]s mkdir /changeable; %[1]s policy set /changeable files=changeable", eggs)
+	scenario.Sh(t, "%s/eggs dev --data %s --port %s 2>&1 | grep 'is running there'", scenario.Binaries(), data, port)
+	scenario.Sh(t, "%[1]s mkdir /changeable; %[1]s policy set /changeable files=changeable", eggs)
 	for name, content := range map[string]string{"changeable/f": "published", "once": "unfinished", "empty": ""} {
 		f, err := os.OpenFile(filepath.Join(mnt, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 		require.NoError(t, err)
@@ -91,7 +92,8 @@ func testDevSavesOpenFiles(t *testing.T, signal syscall.Signal) {
 		t.Fatalf("eggs dev exited before the mount had shut down:\n%s", log)
 	}
 	startDev(t, data, mnt, port, syscall.SIGINT)
-	got := sh(t, "cd %s; %s undelete /once &>/dev/null; set -C; echo free > empty; cat changeable/f once empty", mnt, eggs)
+	got := scenario.Sh(t,
+		"cd %s; %s undelete /once &>/dev/null; set -C; echo free > empty; cat changeable/f once empty", mnt, eggs)
 	if want := "publishedunfinishedfree"; got != want {
 		t.Errorf("after the restart the files hold %q, want %q", got, want)
 	}

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // tree copies some hundred real files into a mount. `make long SUITE=e2e` copies larger trees, which takes minutes.
@@ -21,11 +22,11 @@ func tree(t *testing.T, mnt string) string {
 	t.Helper()
 	src := t.TempDir()
 	// Go's own sources are on every machine that runs this.
-	sh(t, `cp -a "$(go env GOROOT)"/src/{encoding,os} %[1]s/
+	scenario.Sh(t, `cp -a "$(go env GOROOT)"/src/{encoding,os} %[1]s/
 		head -c 34000000 /dev/urandom >%[1]s/big; : >%[1]s/empty; ln -s big %[1]s/link
 		head -c 300000 /dev/urandom >%[1]s/encoding/gob/coded
 		test $(find %[1]s -type f | wc -l) -gt 300`, src)
-	sh(t, "cp -a %s %s/tree", src, mnt)
+	scenario.Sh(t, "cp -a %s %s/tree", src, mnt)
 	return src
 }
 
@@ -33,7 +34,7 @@ func tree(t *testing.T, mnt string) string {
 func same(t *testing.T, src, copied string) {
 	t.Helper()
 	list := `cd %s && find . -printf '%%P %%y %%m %%U:%%G %%l %%s %%T@\n' | sed -E 's/^(.* d .*) [0-9]+ [0-9.]+$/\1/' | sort`
-	a, b := sh(t, list, src), sh(t, list, copied)
+	a, b := scenario.Sh(t, list, src), scenario.Sh(t, list, copied)
 	if a != b {
 		x, y := strings.Split(a, "\n"), strings.Split(b, "\n")
 		for i := range min(len(x), len(y)) {
@@ -43,25 +44,26 @@ func same(t *testing.T, src, copied string) {
 		}
 		t.Fatalf("the copy differs: %d entries, want %d", len(y), len(x))
 	}
-	sh(t, "diff -r --no-dereference %s %s", src, copied)
+	scenario.Sh(t, "diff -r --no-dereference %s %s", src, copied)
 }
 
 // TestTreeSurvivesNodes: a tree that was copied in through one mount is byte-identical through another one. This holds
 // while any one node is dead, after its return, and after all nodes were killed at once.
 func TestTreeSurvivesNodes(t *testing.T) {
 	t.Parallel()
-	c := startInMemory(t, 3)
-	one, two := mount(t, c), mount(t, c)
+	c := scenario.StartInMemory(t, 3)
+	one, two := scenario.Mount(t, c), scenario.Mount(t, c)
 	src := tree(t, one)
-	fullAgain(t, c, wait.Limit) // a writer avoids a node that stalls, and the loss of another would then be too much
+	// A writer avoids a node that stalls, and the loss of another would then be too much.
+	scenario.FullAgain(t, c, wait.Limit)
 	late := src + "/encoding/gob"
 	same(t, src, two+"/tree")
 	victims := c.Nodes()
 	for i, n := range victims {
 		n.Kill()
 		same(t, src, two+"/tree")
-		sh(t, "cp -a %s %s/during%d", late, one, i)
-		startNode(t, n)
+		scenario.Sh(t, "cp -a %s %s/during%d", late, one, i)
+		scenario.StartNode(t, n)
 		same(t, late, fmt.Sprintf("%s/during%d", two, i))
 	}
 	for _, n := range c.Nodes() {
@@ -72,14 +74,14 @@ func TestTreeSurvivesNodes(t *testing.T) {
 	for i := range victims {
 		same(t, late, fmt.Sprintf("%s/during%d", two, i))
 	}
-	run(t, c, "check")
-	nothingIsLeft(t, c, one)
+	scenario.Run(t, c, "check")
+	scenario.NothingIsLeft(t, c, one)
 }
 
 // waitUnfinished waits until the mount has stored what a killed program wrote.
 func waitUnfinished(t *testing.T, c *cluster.Cluster, name string) {
 	t.Helper()
-	waitEggs(t, c, "the mount keeps "+name+" of the killed writer as unfinished", func(out string) bool {
+	scenario.WaitEggs(t, c, "the mount keeps "+name+" of the killed writer as unfinished", func(out string) bool {
 		type version struct{ Path, State string }
 		var versions []version
 		require.NoError(t, json.Unmarshal([]byte(out), &versions))
@@ -91,8 +93,8 @@ func waitUnfinished(t *testing.T, c *cluster.Cluster, name string) {
 // name.
 func TestVisibility(t *testing.T) {
 	// Not parallel: a process that another test forks would hold the open file too.
-	c := startInMemory(t, 3)
-	one, two := mount(t, c), mount(t, c)
+	c := scenario.StartInMemory(t, 3)
+	one, two := scenario.Mount(t, c), scenario.Mount(t, c)
 	f, err := os.Create(one + "/slow")
 	require.NoError(t, err)
 	for range 5 {
@@ -128,23 +130,23 @@ func TestVisibility(t *testing.T) {
 			t.Fatalf("a killed writer left a name: %v", err)
 		}
 	}
-	run(t, c, "undelete", "/killed")
+	scenario.Run(t, c, "undelete", "/killed")
 	if st, err := os.Stat(two + "/killed"); err != nil || st.Size() != 30000000 {
 		t.Fatalf("restoring the killed program's file: %v, %v", st, err)
 	}
-	nothingIsLeft(t, c, one)
+	scenario.NothingIsLeft(t, c, one)
 }
 
 // TestQuota: on a mount, writes beyond a quota fail with EDQUOT, in the directory that has the quota and below it. df
 // shows the quota, and eggs du what is used.
 func TestQuota(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1)
-	run(t, c, "mkdir", "-p", "/home/ann/a/b")
-	run(t, c, "policy", "set", "/home/ann", "quota=20MiB")
-	ann := mount(t, c) + "/home/ann"
+	c := scenario.Start(t, 1)
+	scenario.Run(t, c, "mkdir", "-p", "/home/ann/a/b")
+	scenario.Run(t, c, "policy", "set", "/home/ann", "quota=20MiB")
+	ann := scenario.Mount(t, c) + "/home/ann"
 	require.NoError(t, os.WriteFile(ann+"/a/b/f", make([]byte, 15<<20), 0o644))
-	waitOutput(t, c, `"bytes": 15728640`, "-o", "json", "du", "-s", "/home/ann")
+	scenario.WaitOutput(t, c, `"bytes": 15728640`, "-o", "json", "du", "-s", "/home/ann")
 	for _, dir := range []string{ann, ann + "/a/b"} {
 		if err := os.WriteFile(dir+"/g", make([]byte, 6<<20), 0o644); !errors.Is(err, syscall.EDQUOT) {
 			t.Errorf("beyond the quota in %s: %v", dir, err)
@@ -154,11 +156,12 @@ func TestQuota(t *testing.T) {
 		}
 	}
 	require.NoError(t, os.WriteFile(ann+"/a/b/f", make([]byte, 14<<20), 0o644))
-	if got := strings.Fields(sh(t, "df -B1M --output=size %s | tail -1", ann)); len(got) != 1 || got[0] != "20" {
+	if got := scenario.Sh(t, "df -B1M --output=size %s | tail -1", ann); got != "20" {
 		t.Errorf("df says %q MiB", got)
 	}
-	if got := run(t, c, "policy", "get", "/home/ann/a"); !strings.Contains(got, "of 20 MiB used below /home/ann") {
+	got := scenario.Run(t, c, "policy", "get", "/home/ann/a")
+	if !strings.Contains(got, "of 20 MiB used below /home/ann") {
 		t.Errorf("eggs policy get says\n%s", got)
 	}
-	nothingIsLeft(t, c, strings.TrimSuffix(ann, "/home/ann"))
+	scenario.NothingIsLeft(t, c, strings.TrimSuffix(ann, "/home/ann"))
 }

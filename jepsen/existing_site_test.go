@@ -19,6 +19,7 @@ import (
 	"eggsfs/jepsen/lossy"
 	"eggsfs/jepsen/netns"
 	"eggsfs/jepsen/report"
+	"eggsfs/jepsen/scenario"
 )
 
 // operatorLimit is how long the operator waits for the harness to print something, on a busy machine.
@@ -48,8 +49,12 @@ func newSiteWith(t *testing.T, disks func(*cluster.Node) []string) *site {
 	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	require.NoError(t, os.Chmod(dir, 0o777))
-	sh(t, "mkdir -m 755 %s/bin; cp %s/eggs{,fuse,jepsen} %[1]s/bin", dir, binaries) // where any user can run them
-	c, err := cluster.New(cluster.Config{Bin: binaries, Dir: filepath.Join(dir, "cluster"), Nodes: 3, Network: true})
+	// There any user can run them.
+	scenario.Sh(t, "mkdir -m 755 %s/bin; cp %s/eggs{,fuse,jepsen} %[1]s/bin", dir, scenario.Binaries())
+	c, err := cluster.New(cluster.Config{
+		Bin: scenario.Binaries(), Dir: filepath.Join(dir, "cluster"),
+		Nodes: 3, Network: true,
+	})
 	require.NoError(t, err)
 	s := &site{t: t, dir: dir, cluster: c}
 	t.Cleanup(func() {
@@ -99,7 +104,7 @@ func (s *site) runArgs(args ...string) []string {
 func (s *site) startRun(user *syscall.Credential, args ...string) *harnessProcess {
 	if user != nil {
 		key := filepath.Join(s.dir, "user.key")
-		sh(s.t, "install -m 600 -o %d %s %s", user.Uid, s.cluster.Key(), key)
+		scenario.Sh(s.t, "install -m 600 -o %d %s %s", user.Uid, s.cluster.Key(), key)
 		args = append(args, "--key-file", key)
 	}
 	h := s.start(user, s.runArgs(args...)...)

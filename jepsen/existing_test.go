@@ -20,6 +20,7 @@ import (
 	"eggsfs/jepsen/lossy"
 	"eggsfs/jepsen/netns"
 	"eggsfs/jepsen/report"
+	"eggsfs/jepsen/scenario"
 )
 
 // TestExistingClusterPasses follows the guide as a user without root: a killed node, a partition and a power loss.
@@ -27,23 +28,24 @@ import (
 func TestExistingClusterPasses(t *testing.T) {
 	s := newSite(t)
 	c := s.cluster
-	run(t, c, "mkdir", "/lab")
-	run(t, c, "policy", "set", "/lab", "files=changeable", "quota=10GiB")
+	scenario.Run(t, c, "mkdir", "/lab")
+	scenario.Run(t, c, "policy", "set", "/lab", "files=changeable", "quota=10GiB")
 	for _, content := range []string{"old", "new"} {
 		local := filepath.Join(t.TempDir(), "results")
 		require.NoError(t, os.WriteFile(local, []byte(strings.Repeat(content, 100_000)), 0o644))
-		run(t, c, "put", local, "/lab/results")
+		scenario.Run(t, c, "put", local, "/lab/results")
 	}
 	others := func() string {
-		return run(t, c, "ls", "/", "/lab") + run(t, c, "cat", "/lab/results") + run(t, c, "-o", "json", "snapshots", "/lab/results") +
-			run(t, c, "cluster", "get") + run(t, c, "policy", "get", "/")
+		return scenario.Run(t, c, "ls", "/", "/lab") + scenario.Run(t, c, "cat", "/lab/results") +
+			scenario.Run(t, c, "-o", "json", "snapshots", "/lab/results") +
+			scenario.Run(t, c, "cluster", "get") + scenario.Run(t, c, "policy", "get", "/")
 	}
 	before := others()
 
 	h := s.startRun(nobody, "--dir", "/lab")
 	c.Node(1).Kill()
 	h.await("outage: node \\w+ at " + c.Node(1).Addr)
-	startNode(t, c.Node(1))
+	scenario.StartNode(t, c.Node(1))
 	h.await("node \\w+ is back after")
 	require.NoError(t, c.Network().Cut(netns.Between([]int{2}, []int{0, 1})))
 	h.await("outage: node \\w+ at " + c.Node(2).Addr)
@@ -84,7 +86,7 @@ func TestExistingClusterIgnoresSyncs(t *testing.T) {
 				t.Errorf("the report says that %s; reading it gives %v", lost, err)
 			}
 			s.start(root, "verify", h.out, "--wait", "5s").finish(1, " is lost: ", "FAILED blocks: ")
-			run(t, s.cluster, "stat", r.Existing.Dir)
+			scenario.Run(t, s.cluster, "stat", r.Existing.Dir)
 		})
 	}
 }
@@ -160,7 +162,7 @@ func TestExistingClusterWithOneBadDisk(t *testing.T) {
 			t.Fatalf("the failures are %+v, and the files %+v", failed, r.Existing)
 		}
 		require.NoError(t, s.cluster.Node(1).Stop())
-		startNode(t, s.cluster.Node(1))
+		scenario.StartNode(t, s.cluster.Node(1))
 	}
 }
 
@@ -189,19 +191,19 @@ func TestExistingClusterFaultCommand(t *testing.T) {
 	if got, _ := os.ReadFile(calls); string(got) != fmt.Sprintf("stop %s %s\nstart %[1]s %s\n", host, address) {
 		t.Errorf("the program was called with:\n%s", got)
 	}
-	startNode(t, s.cluster.Node(stopped))
+	scenario.StartNode(t, s.cluster.Node(stopped))
 	s.start(root, "verify", h.out).finish(0, "no restart of all nodes", "its space is free")
 }
 
 // TestExistingClusterRefusals: what can't work is refused before anything is written. A run without a fault says so.
 func TestExistingClusterRefusals(t *testing.T) {
 	s := newSite(t)
-	c, wrongKey := s.cluster, start(t, 1).Key()
+	c, wrongKey := s.cluster, scenario.Start(t, 1).Key()
 	for dir, policy := range map[string]string{"/quota": "quota=20MiB", "/files": "files=100", "/budget": "history=1GiB"} {
-		run(t, c, "mkdir", "-p", dir+"/below")
-		run(t, c, "policy", "set", "--yes", dir, policy)
+		scenario.Run(t, c, "mkdir", "-p", dir+"/below")
+		scenario.Run(t, c, "policy", "set", "--yes", dir, policy)
 	}
-	before := run(t, c, "ls", "-R", "/")
+	before := scenario.Run(t, c, "ls", "-R", "/")
 	for want, args := range map[string][]string{
 		"with the key " + wrongKey:  {"--dir", "/", "--key-file", wrongKey},
 		"/none: does not exist":     {"--dir", "/none"},
@@ -220,7 +222,7 @@ func TestExistingClusterRefusals(t *testing.T) {
 			t.Errorf("%v has made %s", args, h.out)
 		}
 	}
-	if after := run(t, c, "ls", "-R", "/"); after != before {
+	if after := scenario.Run(t, c, "ls", "-R", "/"); after != before {
 		t.Errorf("the cluster has changed from\n%s\nto\n%s", before, after)
 	}
 	h := s.start(root, s.runArgs("--dir", "/", "--time", "3s", "--space", "16MiB")...)

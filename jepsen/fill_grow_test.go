@@ -17,6 +17,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // setting reads a number from the environment.
@@ -34,7 +35,7 @@ func setting(t *testing.T, name string, otherwise int) int {
 // bytesBelow returns how many bytes of blocks are below a folder.
 func bytesBelow(t *testing.T, folder string) (size int64) {
 	t.Helper()
-	for _, b := range blocksBelow(t, folder) {
+	for _, b := range scenario.BlocksBelow(t, folder) {
 		size += b.Size
 	}
 	return size
@@ -59,8 +60,8 @@ func TestMeasureFill(t *testing.T) {
 	const streams, file = 4, 256 // MiB per file
 	const block = 8.1 * (1 << 20)
 	total := setting(t, "FILL_MIB", 20<<10)
-	c := start(t, 3, "--reserve", "1 MiB")
-	l := library(t, c)
+	c := scenario.Start(t, 3, "--reserve", "1 MiB")
+	l := scenario.Library(t, c)
 	data := make([]byte, 1<<20)
 	for i := range data {
 		data[i] = byte(i * i >> 7)
@@ -102,5 +103,5 @@ func TestMeasureFill(t *testing.T) {
 	if slack := 0.1 + block/mean; least < 1-slack || most > 1+slack {
 		t.Errorf("the fill differs by more than 10 %% and a block: %d", disks)
 	}
-	nothingIsLeft(t, c, mount(t, c))
+	scenario.NothingIsLeft(t, c, scenario.Mount(t, c))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/jepsen/scenario"
 )
 
 // TestFullTrees is TestTreeSurvivesNodes with large trees. In the end everything is removed, and nothing may be left. It
@@ -15,8 +16,8 @@ import (
 func TestFullTrees(t *testing.T) {
 	trees := map[string]string{"doc": "/usr/share/doc", "python3": "/usr/lib/python3"}
 	late := map[string]string{} // written while a node was dead
-	c := start(t, 3)
-	one := mount(t, c)
+	c := scenario.Start(t, 3)
+	one := scenario.Mount(t, c)
 	begin := time.Now()
 	step := func(format string, a ...any) {
 		t.Helper()
@@ -32,20 +33,20 @@ func TestFullTrees(t *testing.T) {
 		}
 		step("compared %s", what)
 	}
-	sh(t, "cp -a /usr/share/doc /usr/lib/python3 %s/", one)
-	step("copied %s files", sh(t, "find %s -type f | wc -l", one))
+	scenario.Sh(t, "cp -a /usr/share/doc /usr/lib/python3 %s/", one)
+	step("copied %s files", scenario.Sh(t, "find %s -type f | wc -l", one))
 	compare("through a second mount", trees)
 	for i, n := range c.Nodes() {
 		n.Kill()
 		step("killed node %d", i+1)
 		compare("with one node dead", trees)
 		name := fmt.Sprintf("python3-%d", i)
-		sh(t, "cp -a /usr/lib/python3 %s/%s", one, name)
+		scenario.Sh(t, "cp -a /usr/lib/python3 %s/%s", one, name)
 		// Its blocks are on two nodes only: it cannot be read while one of them is dead.
 		late[name] = "/usr/lib/python3"
 		step("copied a tree with one node dead")
 		compare("that tree", map[string]string{name: late[name]})
-		startNode(t, n)
+		scenario.StartNode(t, n)
 		compare("after its return", trees)
 	}
 	for _, n := range c.Nodes() {
@@ -55,7 +56,7 @@ func TestFullTrees(t *testing.T) {
 	step("killed and started all three")
 	compare("after all were killed at once", trees)
 	compare("what was written with a node dead", late)
-	run(t, c, "check")
-	nothingIsLeft(t, c, one)
+	scenario.Run(t, c, "check")
+	scenario.NothingIsLeft(t, c, one)
 	step("removed and collected everything: nothing is left")
 }

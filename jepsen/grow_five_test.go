@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // leaderOf finds the node that leads a group.
@@ -62,14 +63,14 @@ func waitVoters(t *testing.T, c *cluster.Cluster, nodes, replicas int) {
 // TestGrowToFiveVoters: under load, the groups of five nodes grow from three to five voters while the placer's node is
 // killed. Then files can be created while any two nodes are dead. Finally the groups shrink to three voters.
 func TestGrowToFiveVoters(t *testing.T) {
-	c := start(t, 3, "--reserve", "1 MiB")
-	l := startMountLoad(t, c, 20*time.Millisecond)
+	c := scenario.Start(t, 3, "--reserve", "1 MiB")
+	l := scenario.StartMountLoad(t, c, 20*time.Millisecond)
 	grow(t, c)
 	grow(t, c)
 	waitEven(t, c, 5)
-	o := library(t, c)
+	o := scenario.Library(t, c)
 	began := time.Now()
-	run(t, c, "cluster", "set", "replicas=5")
+	scenario.Run(t, c, "cluster", "set", "replicas=5")
 	time.Sleep(500 * time.Millisecond)
 	placer := leaderOf(t, c, o, eggs.CDCGroup)
 	placer.Kill()
@@ -79,36 +80,36 @@ func TestGrowToFiveVoters(t *testing.T) {
 	waitEven(t, c, 5)
 	t.Logf("five voters a group after %s, the placer's node killed in between",
 		time.Since(began).Round(100*time.Millisecond))
-	l.end()
+	l.End()
 
-	x := newLibraryLoad(t, o, "two", 16)
+	x := scenario.NewLibraryLoad(t, o, "two", 16)
 	for _, i := range []int{1, 3} {
 		c.Node(i).Kill()
 	}
-	stop := x.start(t, o, 8)
-	x.progress(t, 500)
+	stop := x.Start(t, o, 8)
+	x.Progress(t, 500)
 	stop()
-	if files := x.verify(t, o); x.failed.Load()+x.unknown.Load() > 0 {
-		t.Errorf("with two of five nodes gone: %d files, %d failed, %d unknown", files, x.failed.Load(),
-			x.unknown.Load())
+	if files := x.Verify(t, o); x.Failed.Load()+x.Unknown.Load() > 0 {
+		t.Errorf("with two of five nodes gone: %d files, %d failed, %d unknown", files, x.Failed.Load(),
+			x.Unknown.Load())
 	}
 	require.NoError(t, c.Start(t.Context()))
 
 	began = time.Now()
-	run(t, c, "cluster", "set", "replicas=3")
+	scenario.Run(t, c, "cluster", "set", "replicas=3")
 	waitVoters(t, c, 0, eggs.Groups)
 	waitEven(t, c, 5)
 	t.Logf("three again after %s", time.Since(began).Round(100*time.Millisecond))
-	fullAgain(t, c, time.Minute)
-	run(t, c, "check")
-	x.remove(t, c)
-	nothingIsLeft(t, c, l.one)
+	scenario.FullAgain(t, c, time.Minute)
+	scenario.Run(t, c, "check")
+	x.Remove(t, c)
+	scenario.NothingIsLeft(t, c, l.One)
 }
 
 // TestGrowKillInTurn: five nodes are killed in turn, each when the one before is ready again. No writer sees an error.
 func TestGrowKillInTurn(t *testing.T) {
-	c := start(t, 5, "--reserve", "1 MiB")
-	mnt := mount(t, c)
+	c := scenario.Start(t, 5, "--reserve", "1 MiB")
+	mnt := scenario.Mount(t, c)
 	var stop atomic.Bool
 	var wg sync.WaitGroup
 	data := make([]byte, 500_000)
@@ -127,10 +128,10 @@ func TestGrowKillInTurn(t *testing.T) {
 	for _, n := range c.Nodes() {
 		time.Sleep(300 * time.Millisecond)
 		n.Kill()
-		startNode(t, n)
+		scenario.StartNode(t, n)
 	}
 	stop.Store(true)
 	wg.Wait()
-	fullAgain(t, c, time.Minute)
-	nothingIsLeft(t, c, mnt)
+	scenario.FullAgain(t, c, time.Minute)
+	scenario.NothingIsLeft(t, c, mnt)
 }

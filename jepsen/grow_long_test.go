@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // TestGrowAndShrink: a cluster goes through its whole life cycle under load. Three nodes become five, each is restarted
@@ -16,13 +17,13 @@ import (
 // leaders are balanced, and no acknowledged file is lost. In the end every file has full redundancy, although the
 // operator only joined, drained and removed nodes.
 func TestGrowAndShrink(t *testing.T) {
-	c := start(t, 3, "--gc-interval", "2s", "--reserve", "1 MiB")
+	c := scenario.Start(t, 3, "--gc-interval", "2s", "--reserve", "1 MiB")
 	retireAfter(t, c, 10*time.Second)
-	l := startMountLoad(t, c, 20*time.Millisecond)
+	l := scenario.StartMountLoad(t, c, 20*time.Millisecond)
 	begun := time.Now()
 	step := func(what string) {
 		t.Logf("%s: %s; the longest write or read so far %s", what, time.Since(begun).Round(100*time.Millisecond),
-			l.slowest().Round(time.Millisecond))
+			l.Slowest().Round(time.Millisecond))
 		begun = time.Now()
 	}
 	four, five := grow(t, c), grow(t, c)
@@ -31,18 +32,18 @@ func TestGrowAndShrink(t *testing.T) {
 
 	for _, n := range c.Nodes() {
 		require.NoError(t, n.Stop())
-		startNode(t, n)
-		waitHealthy(t, c)
+		scenario.StartNode(t, n)
+		scenario.WaitHealthy(t, c)
 	}
 	waitEven(t, c, 5)
 	step("each of the five restarted in turn")
 
 	for _, n := range []*cluster.Node{c.Node(1), four} {
-		run(t, c, "node", "drain", n.Addr)
-		if n := len(blocksBelow(t, n.Data+"/blocks")); n > 0 {
+		scenario.Run(t, c, "node", "drain", n.Addr)
+		if n := len(scenario.BlocksBelow(t, n.Data+"/blocks")); n > 0 {
 			t.Fatalf("a drained node has %d blocks", n)
 		}
-		run(t, c, "node", "remove", n.Addr)
+		scenario.Run(t, c, "node", "remove", n.Addr)
 		n.Kill()
 	}
 	waitEven(t, c, 3)
@@ -50,10 +51,10 @@ func TestGrowAndShrink(t *testing.T) {
 
 	six := grow(t, c)
 	waitEven(t, c, 4)
-	fullAgain(t, c, 5*time.Minute)
+	scenario.FullAgain(t, c, 5*time.Minute)
 	five.Kill()
 	require.NoError(t, os.RemoveAll(five.Data))
-	run(t, c, "node", "remove", "--lost", five.Addr)
+	scenario.Run(t, c, "node", "remove", "--lost", five.Addr)
 	waitEven(t, c, 3)
 	step("a node was lost for good")
 	require.NoError(t, five.Start()) // with an empty folder it is another node, at the same address
@@ -68,13 +69,13 @@ func TestGrowAndShrink(t *testing.T) {
 	for _, n := range []*cluster.Node{c.Node(0), c.Node(2), five, six} {
 		time.Sleep(300 * time.Millisecond)
 		n.Kill()
-		startNode(t, n)
+		scenario.StartNode(t, n)
 	}
 	require.NoError(t, seven.WaitReady(t.Context()))
 	waitEven(t, c, 5)
 	step("a fifth joined while each of the others was killed once")
-	l.end()
-	t.Logf("full redundancy of every file after %s", fullAgain(t, c, 5*time.Minute).Round(time.Second))
-	run(t, c, "check")
-	nothingIsLeft(t, c, l.one)
+	l.End()
+	t.Logf("full redundancy of every file after %s", scenario.FullAgain(t, c, 5*time.Minute).Round(time.Second))
+	scenario.Run(t, c, "check")
+	scenario.NothingIsLeft(t, c, l.One)
 }

@@ -13,6 +13,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // diskOf returns which node serves a disk, "" while none does.
@@ -33,9 +34,9 @@ func diskOf(t *testing.T, o *client.Client, disk eggs.DiskID) string {
 // TestGrowMoves: under a load, a node moves to another address, and a disk to another node. Both keep their identity, and
 // no block is rebuilt for that. Then a disk loses its content, and its blocks are rebuilt.
 func TestGrowMoves(t *testing.T) {
-	c := start(t, 4, "--gc-interval", "2s", "--reserve", "1 MiB")
-	o := library(t, c)
-	l := startMountLoad(t, c, 20*time.Millisecond)
+	c := scenario.Start(t, 4, "--gc-interval", "2s", "--reserve", "1 MiB")
+	o := scenario.Library(t, c)
+	l := scenario.StartMountLoad(t, c, 20*time.Millisecond)
 	time.Sleep(5 * time.Second)
 	known := map[string]bool{}
 	for _, n := range listNodes(t, c) {
@@ -48,7 +49,7 @@ func TestGrowMoves(t *testing.T) {
 	four.Addr = addr
 	require.NoError(t, four.Start())
 	require.NoError(t, four.WaitReady(t.Context()))
-	waitHealthy(t, c)
+	scenario.WaitHealthy(t, c)
 	for _, n := range listNodes(t, c) {
 		if !known[n.ID] {
 			t.Errorf("a node changed its identity with its address: %+v", n)
@@ -56,8 +57,8 @@ func TestGrowMoves(t *testing.T) {
 	}
 
 	from, to := c.Node(1), c.Node(2)
-	disk, folder := aDisk(t, o, from, "03")
-	blocks := len(blocksBelow(t, folder))
+	disk, folder := scenario.ADisk(t, o, from, "03")
+	blocks := len(scenario.BlocksBelow(t, folder))
 	if blocks == 0 {
 		t.Fatal("nothing is on the disk that is to move")
 	}
@@ -79,19 +80,19 @@ func TestGrowMoves(t *testing.T) {
 			t.Fatalf("disk %s is served by %q, not by %s", disk, diskOf(t, o, disk), to.Addr)
 		}
 	}
-	fullAgain(t, c, time.Minute)
-	if len(blocksBelow(t, moved)) == 0 {
+	scenario.FullAgain(t, c, time.Minute)
+	if len(scenario.BlocksBelow(t, moved)) == 0 {
 		t.Errorf("none of the %d blocks of a disk that moved is used any more", blocks)
 	}
 
 	retireAfter(t, c, 5*time.Second)
-	_, folder = aDisk(t, o, c.Node(0), "05")
-	sh(t, "find %s -mindepth 1 -delete", folder)
+	_, folder = scenario.ADisk(t, o, c.Node(0), "05")
+	scenario.Sh(t, "find %s -mindepth 1 -delete", folder)
 	began := time.Now()
 	time.Sleep(6 * time.Second)
-	fullAgain(t, c, time.Minute)
+	scenario.FullAgain(t, c, time.Minute)
 	t.Logf("every file has its full redundancy %s after a disk was emptied", time.Since(began).Round(time.Second))
-	l.end()
-	run(t, c, "check")
-	nothingIsLeft(t, c, l.one)
+	l.End()
+	scenario.Run(t, c, "check")
+	scenario.NothingIsLeft(t, c, l.One)
 }

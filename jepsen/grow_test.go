@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // grow adds a node and waits until it holds its share of the replicas.
@@ -19,7 +20,7 @@ func grow(t *testing.T, c *cluster.Cluster) *cluster.Node {
 	t.Helper()
 	n, err := c.Add()
 	require.NoError(t, err)
-	startNode(t, n)
+	scenario.StartNode(t, n)
 	return n
 }
 
@@ -37,17 +38,17 @@ func refusedBy(t *testing.T, c *cluster.Cluster, words string, args ...string) {
 // identity is refused. A third loses its folder and comes back empty at the same address: its old identity is removed
 // once it is declared lost.
 func TestGrowShort(t *testing.T) {
-	c := start(t, 3, "--block-services", "3", "--reserve", "1 MiB")
+	c := scenario.Start(t, 3, "--block-services", "3", "--reserve", "1 MiB")
 	refusedBy(t, c, "each group has 3 voters and only 2", "node", "drain", c.Node(2).Addr)
-	l := startMountLoad(t, c, 20*time.Millisecond)
+	l := scenario.StartMountLoad(t, c, 20*time.Millisecond)
 	four := grow(t, c)
 	waitEven(t, c, 4)
 
 	refusedBy(t, c, "drain", "node", "remove", c.Node(1).Addr)
 	refusedBy(t, c, "it answers", "node", "remove", "--lost", c.Node(1).Addr)
-	run(t, c, "node", "drain", "--no-wait", c.Node(1).Addr)
+	scenario.Run(t, c, "node", "drain", "--no-wait", c.Node(1).Addr)
 	waitReplicas(t, c, c.Node(1).Addr, 0)
-	run(t, c, "node", "drain", "--undo", c.Node(1).Addr)
+	scenario.Run(t, c, "node", "drain", "--undo", c.Node(1).Addr)
 	waitEven(t, c, 4)
 
 	four.Kill()
@@ -62,7 +63,7 @@ func TestGrowShort(t *testing.T) {
 			}
 		}
 	}
-	run(t, c, "node", "remove", "--lost", old)
+	scenario.Run(t, c, "node", "remove", "--lost", old)
 	require.NoError(t, four.WaitReady(t.Context()))
 	waitEven(t, c, 4)
 	for _, n := range listNodes(t, c) {
@@ -70,8 +71,8 @@ func TestGrowShort(t *testing.T) {
 			t.Fatalf("the lost node is still a member: %+v", n)
 		}
 	}
-	l.end()
-	nothingIsLeft(t, c, l.one)
+	l.End()
+	scenario.NothingIsLeft(t, c, l.One)
 }
 
 // waitReplicas waits until the node at an address holds this many replicas and leads none.

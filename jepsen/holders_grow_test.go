@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // holder is a client with a lease, and counts what it sends to the leader.
@@ -127,7 +128,7 @@ func (x *holders) change() {
 	time.Sleep(300 * time.Millisecond) // idle clients don't trust their leases any longer
 	var err error
 	if there(x.changes.Add(1) + 1) {
-		err = put(context.Background(), x.other, x.dir, sharedName)
+		err = scenario.Put(context.Background(), x.other, x.dir, sharedName)
 	} else {
 		err = x.other.Unlink(context.Background(), x.dir, sharedName, 0)
 	}
@@ -157,11 +158,11 @@ func (x *holders) ask() (stop func()) {
 // The clients run in this process, beside the nodes, so 1,000 need an otherwise idle machine. On a busy one,
 // connections time out.
 func TestMeasureHolders(t *testing.T) {
-	c := start(t, 3)
-	x := &holders{t: t, other: library(t, c)}
+	c := scenario.Start(t, 3)
+	x := &holders{t: t, other: scenario.Library(t, c)}
 	a, err := x.other.Mkdir(t.Context(), eggs.Root, "shared", client.CreateOptions{Mode: 0o755})
 	require.NoError(t, err)
-	require.NoError(t, put(t.Context(), x.other, a.ID, "file"))
+	require.NoError(t, scenario.Put(t.Context(), x.other, a.ID, "file"))
 	file, err := x.other.Lookup(t.Context(), a.ID, "file")
 	require.NoError(t, err)
 	x.dir, x.leader = a.ID, stableLeader(t, c, x.other, a.ID.Shard().Group())

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"eggsfs/internal/testing/seed"
+	"eggsfs/jepsen/scenario"
 )
 
 // Commands that describe the working directory.
@@ -21,9 +22,9 @@ func TestKeylessUndeleteRandom(t *testing.T) {
 	top := newLogin(t)
 	for n := range seed.Runs(t, 1) {
 		rng := rand.New(rand.NewPCG(n, 0))
-		l := top.home(t, fmt.Sprint("/home", n), "files=changeable", "quota=1GiB")
+		l := top.Home(t, fmt.Sprint("/home", n), "files=changeable", "quota=1GiB")
 		want := func(list, state, what string) {
-			if got := l.ok(owner, list); got != state {
+			if got := l.OK(scenario.Owner, list); got != state {
 				t.Fatalf("seed %d: after %s the tree is\n%swant\n%s", n, what, got, state)
 			}
 		}
@@ -32,18 +33,18 @@ func TestKeylessUndeleteRandom(t *testing.T) {
 			script := "mkdir -p t/a/c t/b\n" + randomChanges(rng, 40)
 			t.Log(script)
 			// A write and a pause separate the removal from earlier ones.
-			l.ok(owner, script+"mkdir -p t/a; echo > t/a/last; rm t/a/last; echo > t/a/last; sleep 1.1")
-			times = append(times, strings.TrimSpace(l.ok(owner, "date -u +%FT%T.%3NZ")))
-			states = append(states, l.ok(owner, "cd t; "+listContents))
-			attributes := l.ok(owner, "cd t; "+listAttributes)
+			l.OK(scenario.Owner, script+"mkdir -p t/a; echo > t/a/last; rm t/a/last; echo > t/a/last; sleep 1.1")
+			times = append(times, strings.TrimSpace(l.OK(scenario.Owner, "date -u +%FT%T.%3NZ")))
+			states = append(states, l.OK(scenario.Owner, "cd t; "+listContents))
+			attributes := l.OK(scenario.Owner, "cd t; "+listAttributes)
 			undo := fmt.Sprintf("rm -r %s; eggs undelete -r t", []string{"t", "t/a", "t/*"}[rng.IntN(3)])
-			t.Log(undo, "\n", l.ok(owner, undo))
+			t.Log(undo, "\n", l.OK(scenario.Owner, undo))
 			want("cd t; "+listContents, states[len(states)-1], undo)
 			want("cd t; "+listAttributes, attributes, undo)
 		}
 		for i, at := range times {
 			restore := fmt.Sprintf("eggs undelete -r --at %s --as t%d t", at, i)
-			l.ok(owner, restore)
+			l.OK(scenario.Owner, restore)
 			want(fmt.Sprintf("cd t%d; %s", i, listContents), states[i], restore)
 		}
 	}

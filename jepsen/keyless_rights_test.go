@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/jepsen/scenario"
 )
 
 // rightsTree has a deleted file in directories of three modes. In "opened" it was deleted before others could enter.
@@ -21,53 +22,57 @@ const rightsTree = `mkdir -m 2700 private opened; mkdir -m 2770 group; mkdir -m 
 func TestKeylessRights(t *testing.T) {
 	needs.Programs(t, "getfattr", "setfattr")
 	l := newLogin(t)
-	run(t, l.c, "volume", "make", "/volume")
+	scenario.Run(t, l.Cluster, "volume", "make", "/volume")
 	for _, path := range []string{"/home", "/volume/home", "/read-only"} {
 		t.Run(path[1:], func(t *testing.T) {
-			l, writable := l.home(t, path), path != "/read-only"
-			l.ok(owner, rightsTree)
+			l, writable := l.Home(t, path), path != "/read-only"
+			l.OK(scenario.Owner, rightsTree)
 			if !writable {
-				bound := l.top + "/bound"
-				sh(t, "mkdir %[2]s; mount --bind -o ro %[1]s %[2]s", l.dir, bound)
+				bound := l.Top + "/bound"
+				scenario.Sh(t, "mkdir %[2]s; mount --bind -o ro %[1]s %[2]s", l.Dir, bound)
 				t.Cleanup(func() { require.NoError(t, unix.Unmount(bound, unix.MNT_DETACH)) })
-				l.dir = bound
+				l.Dir = bound
 			}
 			for _, r := range []rights{
-				{who: owner, dir: "private", reads: true, history: true, restores: true, sets: true},
-				{who: owner + containerRoot, dir: "opened", reads: true, history: true, restores: true, sets: true},
-				{who: member, dir: "group", reads: true, history: true, restores: true},
-				{who: member + containerRoot, dir: "opened", reads: true},
-				{who: stranger, dir: "public", reads: true, history: true},
-				{who: stranger + containerRoot, dir: "group"},
+				{who: scenario.Owner, dir: "private", reads: true, history: true, restores: true, sets: true},
+				{
+					who: scenario.Owner + scenario.ContainerRoot, dir: "opened", reads: true, history: true,
+					restores: true, sets: true,
+				},
+				{who: scenario.Member, dir: "group", reads: true, history: true, restores: true},
+				{who: scenario.Member + scenario.ContainerRoot, dir: "opened", reads: true},
+				{who: scenario.Stranger, dir: "public", reads: true, history: true},
+				{who: scenario.Stranger + scenario.ContainerRoot, dir: "group"},
 			} {
 				r.restores, r.sets = r.restores && writable, r.sets && writable
 				r.check(l)
 			}
-			l.refused(member, "eggs undelete group/own", "permission denied")
-			l.ok(member, "eggs snapshots --who group/own", `2001 +- +- +group/own`)
-			if out := l.ok(stranger, "eggs status"); strings.Contains(out, "group/") {
+			l.Refused(scenario.Member, "eggs undelete group/own", "permission denied")
+			l.OK(scenario.Member, "eggs snapshots --who group/own", `2001 +- +- +group/own`)
+			if out := l.OK(scenario.Stranger, "eggs status"); strings.Contains(out, "group/") {
 				t.Errorf("a stranger sees the refusals of others: %s", out)
 			}
 		})
 	}
-	l.home(t, "/volume").refused(owner, "eggs policy set . files=changeable", "set with a key")
-	l.refused(owner, "setfattr -n eggsfs.files -v 99 home", "Invalid argument")
-	l.refused(owner, "setfattr -n eggsfs.files -v changeable .snapshot/$(date -u +%FT%T.%NZ)/home", "Read-only")
-	l.ok(owner, "getfattr -d -m - home", "^$")
-	outside := loginOf(t, l.c, binaries)
+	l.Home(t, "/volume").Refused(scenario.Owner, "eggs policy set . files=changeable", "set with a key")
+	l.Refused(scenario.Owner, "setfattr -n eggsfs.files -v 99 home", "Invalid argument")
+	l.Refused(scenario.Owner, "setfattr -n eggsfs.files -v changeable .snapshot/$(date -u +%FT%T.%NZ)/home",
+		"Read-only")
+	l.OK(scenario.Owner, "getfattr -d -m - home", "^$")
+	outside := scenario.LoginOf(t, l.Cluster, scenario.Binaries())
 	for _, name := range []string{"usage", "policy", "subdirs", "history"} {
-		outside.refused(owner, "getfattr -n eggsfs."+name+" volume", "Permission denied")
+		outside.Refused(scenario.Owner, "getfattr -n eggsfs."+name+" volume", "Permission denied")
 	}
 }
 
 // rights is what a user may do with a directory of rightsTree.
 type rights struct {
-	who                            person
+	who                            scenario.Person
 	dir                            string
 	reads, history, restores, sets bool
 }
 
-func (r rights) check(l login) {
+func (r rights) check(l scenario.Login) {
 	const get, encodedName = "getfattr --only-values $d -n eggsfs.", "aGlkZGVu"
 	var script, want strings.Builder
 	for i, c := range []struct {
@@ -91,7 +96,7 @@ func (r rights) check(l login) {
 		fmt.Fprintf(&script, "if { %s; } &>/dev/null; then echo %d true; else echo %[2]d false; fi\n", c.command, i)
 		fmt.Fprintln(&want, i, c.allowed)
 	}
-	if got := l.ok(r.who, "d="+r.dir+"\n"+script.String()); got != want.String() {
-		l.t.Errorf("%+v:\n%s got %q\nwant %q", r, &script, got, &want)
+	if got := l.OK(r.who, "d="+r.dir+"\n"+script.String()); got != want.String() {
+		l.T.Errorf("%+v:\n%s got %q\nwant %q", r, &script, got, &want)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/promtool"
+	"eggsfs/jepsen/scenario"
 )
 
 // laboratory is a cluster with generated files in the volume /v, and a few real ones in /v/real. The volume has a
@@ -31,8 +32,8 @@ type laboratory struct {
 
 // newLaboratory generates files in /v/tree, and flat more in the directory /other/flat. The first node has all metadata.
 func newLaboratory(t *testing.T, files, flat int) *laboratory {
-	l := &laboratory{t: t, Cluster: startBelow(t, os.TempDir(), cluster.Config{
-		Bin: binaries, Nodes: 3, Voters: 1, Timeout: wait.Limit,
+	l := &laboratory{t: t, Cluster: scenario.StartBelow(t, os.TempDir(), cluster.Config{
+		Bin: scenario.Binaries(), Nodes: 3, Voters: 1, Timeout: wait.Limit,
 		Args: strings.Fields("--block-services 2 --reserve 1MiB --memory-target 768MiB --backup-dir off --gc-interval 1h"),
 		NodeArgs: func(i int) []string {
 			return map[int][]string{1: {"--roles=block"}, 2: {"--roles=block"}, 3: {"--roles=meta"}, 4: {"--roles=meta"}}[i]
@@ -42,11 +43,11 @@ func newLaboratory(t *testing.T, files, flat int) *laboratory {
 	l.vars = map[string]string{
 		"T": temp, "NODE": l.Node(1).Addr, "STORE": temp + "/store --job j --state-dir " + temp + "/state",
 	}
-	sh(t, "cd %s; mkdir -p real/{0..9} state; for f in real/{0..9}/{0..19}; do echo $f >$f; done", temp)
+	scenario.Sh(t, "cd %s; mkdir -p real/{0..9} state; for f in real/{0..9}/{0..19}; do echo $f >$f; done", temp)
 	l.run(`volume make /v; volume make /replica; volume make /spare; mkdir -p /v/tree /other/flat; put -r $T/real /v;
 		key make v --role client --volume /v -o $T/v.key; mirror follow /replica $NODE/;
 		mirror run /replica --once --source-key-file $T/v.key; store copy /v $STORE`)
-	waitHealthy(t, l.Cluster)
+	scenario.WaitHealthy(t, l.Cluster)
 	c := l.client()
 	l.vars["DISK"] = eggs.DiskID(c.Routes().Disks[0].Id).String()
 	trees := []bigtree.Tree{
@@ -63,8 +64,8 @@ func newLaboratory(t *testing.T, files, flat int) *laboratory {
 	}
 	l.timed("load", func() { loader.Load(t, data, trees...) })
 	l.timed("start", func() { require.NoError(t, l.Start(t.Context())) })
-	waitHealthy(t, l.Cluster)
-	t.Logf("the metadata takes %s", sh(t, "du -sh %s/state || :", data[0]))
+	scenario.WaitHealthy(t, l.Cluster)
+	t.Logf("the metadata takes %s", scenario.Sh(t, "du -sh %s/state || :", data[0]))
 	return l
 }
 
@@ -106,7 +107,7 @@ func (l *laboratory) args(line string) []string {
 func (l *laboratory) run(lines string) (peakMiB int64) {
 	l.t.Helper()
 	for _, line := range linesOf(lines) {
-		cmd := exec.CommandContext(l.t.Context(), filepath.Join(binaries, "eggs"), l.args(line)...)
+		cmd := exec.CommandContext(l.t.Context(), filepath.Join(scenario.Binaries(), "eggs"), l.args(line)...)
 		cmd.Env = append(os.Environ(), "EGGS_CLUSTER="+strings.Join(l.Addrs(), ","), "EGGS_KEY_FILE="+l.Key())
 		var messages bytes.Buffer
 		cmd.Stderr = &messages

@@ -22,6 +22,7 @@ import (
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/ondisk"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
@@ -118,11 +119,11 @@ func (x *largeFiles) compare(t *testing.T, c *cluster.Cluster, what string) {
 // Files that are lost for good can be removed.
 func TestLostDisks(t *testing.T) {
 	t.Parallel()
-	c := startInMemory(t, 3)
-	mnt := mount(t, c)
+	c := scenario.StartInMemory(t, 3)
+	mnt := scenario.Mount(t, c)
 	x := newLargeFiles(6)
 	x.write(t, mnt)
-	fullAgain(t, c, wait.Limit) // a writer avoids a node that stalls
+	scenario.FullAgain(t, c, wait.Limit) // a writer avoids a node that stalls
 	spans := spansOf(t, c, x)
 	undo := flipOneBlockOfEach(t, c, spans)
 	x.compare(t, c, "a bit flipped in a block of each span")
@@ -145,12 +146,12 @@ func TestLostDisks(t *testing.T) {
 			reads <- fmt.Errorf("with two thirds of its blocks gone: %d bytes, right: %v, then %w", n, right, err)
 		}()
 	}
-	waitOutput(t, c, "end the wait with", "status")
+	scenario.WaitOutput(t, c, "end the wait with", "status")
 	// As the runbook says: new disks in their place, and the lost ones are retired.
 	for _, n := range c.Nodes()[:2] {
 		require.NoError(t, n.Stop())
-		sh(t, "mkdir -p %s/blocks/0{0..9}", n.Data)
-		startNode(t, n)
+		scenario.Sh(t, "mkdir -p %s/blocks/0{0..9}", n.Data)
+		scenario.StartNode(t, n)
 	}
 	if len(reads) > 0 {
 		t.Fatalf("a read has ended before the disks were retired: %v", <-reads)
@@ -160,15 +161,15 @@ func TestLostDisks(t *testing.T) {
 		require.NoError(t, <-reads)
 	}
 	m.Close()
-	waitOutput(t, c, "lost: too few blocks are left", "status")
-	nothingIsLeft(t, c, mnt)
+	scenario.WaitOutput(t, c, "lost: too few blocks are left", "status")
+	scenario.NothingIsLeft(t, c, mnt)
 }
 
 // retireLost retires the disks whose content is lost, as an operator does. It fails unless there are want of them.
 func retireLost(t *testing.T, c *cluster.Cluster, want int) {
 	t.Helper()
 	var lost []string
-	waitEggs(t, c, fmt.Sprint(want, " disks are not served"), func(out string) bool {
+	scenario.WaitEggs(t, c, fmt.Sprint(want, " disks are not served"), func(out string) bool {
 		var disks []struct{ ID, State string }
 		require.NoError(t, json.Unmarshal([]byte(out), &disks))
 		lost = nil
@@ -180,7 +181,7 @@ func retireLost(t *testing.T, c *cluster.Cluster, want int) {
 		return len(lost) == want
 	}, "-o", "json", "disk", "list")
 	for _, id := range lost {
-		run(t, c, "disk", "retire", "--lost", "--accept-data-loss", id)
+		scenario.Run(t, c, "disk", "retire", "--lost", "--accept-data-loss", id)
 	}
 }
 
@@ -188,7 +189,7 @@ func retireLost(t *testing.T, c *cluster.Cluster, want int) {
 func spansOf(t *testing.T, c *cluster.Cluster, x *largeFiles) (spans [][]*wire.Block) {
 	t.Helper()
 	ctx := context.Background()
-	l := library(t, c)
+	l := scenario.Library(t, c)
 	nodeOf := map[uint64]uint64{}
 	for _, d := range l.Routes().Disks {
 		nodeOf[d.Id] = d.Node
@@ -240,7 +241,7 @@ func flipOneBlockOfEach(t *testing.T, c *cluster.Cluster, spans [][]*wire.Block)
 		chosen[eggs.BlockID(blocks[rnd.IntN(len(blocks))].Id)] = false
 	}
 	for _, n := range c.Nodes() {
-		for _, b := range blocksBelow(t, n.Data) {
+		for _, b := range scenario.BlocksBelow(t, n.Data) {
 			if _, ok := chosen[b.ID]; !ok {
 				continue
 			}

@@ -19,6 +19,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // TestMainJob: three real nodes store a tree, and return it after one of them is killed. It is the one test of the real
@@ -32,21 +33,24 @@ func TestMainJob(t *testing.T) {
 			t.Errorf("the copy differs:\n got %q\nwant %q", got, want)
 		}
 	}
-	c := startBelow(t, t.TempDir(), cluster.Config{Bin: binaries, Nodes: 3, Args: []string{"--reserve", "1MiB"}})
+	c := scenario.StartBelow(t, t.TempDir(), cluster.Config{
+		Bin: scenario.Binaries(), Nodes: 3,
+		Args: []string{"--reserve", "1MiB"},
+	})
 
 	mountErr := tryMount(t)
 	if mountErr == nil {
-		run(t, c, "mkdir", "/tree") // the root directory belongs to root
-		require.NoError(t, os.CopyFS(mount(t, c)+"/tree", os.DirFS(source)))
+		scenario.Run(t, c, "mkdir", "/tree") // the root directory belongs to root
+		require.NoError(t, os.CopyFS(scenario.Mount(t, c)+"/tree", os.DirFS(source)))
 	} else {
-		run(t, c, "put", "-r", source, "/")
+		scenario.Run(t, c, "put", "-r", source, "/")
 	}
-	fullAgain(t, c, wait.Limit)
+	scenario.FullAgain(t, c, wait.Limit)
 	c.Nodes()[0].Kill()
 
 	t.Run("command", func(t *testing.T) {
 		target := t.TempDir()
-		run(t, c, "get", "-r", "/tree", target)
+		scenario.Run(t, c, "get", "-r", "/tree", target)
 		compare(t, target+"/tree")
 	})
 	t.Run("mount", func(t *testing.T) {
@@ -54,7 +58,7 @@ func TestMainJob(t *testing.T) {
 			t.Log(mountErr)
 			t.Skip("needs permission to mount: the main job was tested with eggs put and eggs get only")
 		}
-		compare(t, mount(t, c)+"/tree") // a new mount has nothing cached
+		compare(t, scenario.Mount(t, c)+"/tree") // a new mount has nothing cached
 	})
 }
 

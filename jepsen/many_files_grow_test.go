@@ -18,6 +18,7 @@ import (
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
@@ -57,8 +58,8 @@ func TestManyFilesOnThreeReplicas(t *testing.T) {
 	for _, line := range linesOf("fsck --metadata; backup $T/backup; restore $T/backup --drill --data $T/drill") {
 		l.timed(line, func() { l.run(line) })
 	}
-	t.Log(sh(t, "cd %s; du -sh backup; rm -r drill", l.vars["T"]))
-	dir := mount(t, l.Cluster) + "/other"
+	t.Log(scenario.Sh(t, "cd %s; du -sh backup; rm -r drill", l.vars["T"]))
+	dir := scenario.Mount(t, l.Cluster) + "/other"
 	stop := writeSteadily(t, dir+"/growth")
 	l.timed("growth to three replicas", l.growToThreeReplicas)
 	stop()
@@ -67,13 +68,13 @@ func TestManyFilesOnThreeReplicas(t *testing.T) {
 	l.Node(0).Kill() // it leads the most groups
 	time.Sleep(20 * time.Second)
 	l.timed("catching up", func() {
-		startNode(t, l.Node(0))
-		waitHealthy(t, l.Cluster)
+		scenario.StartNode(t, l.Node(0))
+		scenario.WaitHealthy(t, l.Cluster)
 	})
 	stop()
 	l.checkNodeMemory()
 	if script := os.Getenv("EGGS_MANY_FILES_SCRIPT"); script != "" { // a benchmark, which gets a directory
-		t.Log(shContext(t.Context(), t, "%s %s", script, dir))
+		t.Log(scenario.ShContext(t.Context(), t, "%s %s", script, dir))
 	}
 }
 
@@ -82,7 +83,7 @@ func (l *laboratory) growToThreeReplicas() {
 		n, err := l.Add()
 		require.NoError(l.t, err)
 		n.Args = n.Args[2:] // without disks
-		startNode(l.t, n)
+		scenario.StartNode(l.t, n)
 	}
 	l.run("cluster set replicas=3 --yes")
 	c := l.client()
@@ -94,7 +95,7 @@ func (l *laboratory) growToThreeReplicas() {
 			break
 		}
 	}
-	waitHealthy(l.t, l.Cluster)
+	scenario.WaitHealthy(l.t, l.Cluster)
 }
 
 // writeSteadily creates directories with a file each until stop, which reads them.

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/jepsen/scenario"
 )
 
 // costClass says what the keys that a command reads are proportional to.
@@ -98,7 +99,7 @@ func compareCosts(t *testing.T, few, many int, more func(*laboratory)) {
 				more(l)
 			}
 			l.run("disk drain --no-wait $DISK")
-			waitOutput(t, l.Cluster, "still has about", "status")
+			scenario.WaitOutput(t, l.Cluster, "still has about", "status")
 			keys[files][draining] = l.measure("status")
 		})
 	}

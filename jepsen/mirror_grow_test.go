@@ -15,12 +15,13 @@ import (
 	"eggsfs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // fillRandom writes files of random bytes below a directory, 200 in each subdirectory.
 func fillRandom(t *testing.T, c *cluster.Cluster, dir string, files int, size int64) {
 	const perDir = 200
-	tree := eggsfs.New(library(t, c))
+	tree := eggsfs.New(scenario.Library(t, c))
 	var group errgroup.Group
 	group.SetLimit(int(max(2, min(32, (64<<20)/size))))
 	for i := range files {
@@ -47,7 +48,7 @@ func fillRandom(t *testing.T, c *cluster.Cluster, dir string, files int, size in
 // memory limit: LARGE (8) files of LARGE_MIB (128), and SMALL (2,000) files of 110 KB.
 func TestMeasureMirror(t *testing.T) {
 	nodes := setting(t, "NODES", 3)
-	source, replica := start(t, nodes), start(t, nodes)
+	source, replica := scenario.Start(t, nodes), scenario.Start(t, nodes)
 	t.Run("large", func(t *testing.T) {
 		measureMirror(t, source, replica, "large", setting(t, "LARGE", 8), int64(setting(t, "LARGE_MIB", 128))<<20)
 	})
@@ -57,11 +58,11 @@ func TestMeasureMirror(t *testing.T) {
 func measureMirror(t *testing.T, source, replica *cluster.Cluster, name string, files int, size int64) {
 	const limitMiB = 512
 	volume, key := "/"+name, filepath.Join(t.TempDir(), "source.key")
-	run(t, source, "volume", "make", volume)
-	run(t, source, "key", "make", "--role", "client", "--volume", volume, name, "-o", key)
+	scenario.Run(t, source, "volume", "make", volume)
+	scenario.Run(t, source, "key", "make", "--role", "client", "--volume", volume, name, "-o", key)
 	fillRandom(t, source, name, files, size)
-	run(t, replica, "volume", "make", volume)
-	run(t, replica, "mirror", "follow", volume, strings.Join(source.Addrs(), ",")+"/")
+	scenario.Run(t, replica, "volume", "make", volume)
+	scenario.Run(t, replica, "mirror", "follow", volume, strings.Join(source.Addrs(), ",")+"/")
 
 	_, peakMiB := measureEggs(t, replica, fmt.Sprintf("mirror run %s --source-key-file %s --once", volume, key))
 	if peakMiB > limitMiB {
@@ -73,5 +74,5 @@ func measureMirror(t *testing.T, source, replica *cluster.Cluster, name string, 
 	to, err := replica.Mount("--cross-volumes")
 	require.NoError(t, err)
 	defer to.Close()
-	sh(t, "diff -r %s %s", from.Dir+volume, to.Dir+volume)
+	scenario.Sh(t, "diff -r %s %s", from.Dir+volume, to.Dir+volume)
 }

@@ -18,6 +18,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // nfsSpillMax is the export's --spill-max, in bytes.
@@ -33,11 +34,11 @@ func startNFS(t *testing.T) *nfsServer {
 	if os.Getenv("EGGS_TEST_NFS") == "" {
 		t.Skip("needs the guest of make kernel-test, since it reconfigures the machine's NFS server")
 	}
-	s := &nfsServer{c: startBelow(t, t.TempDir(), cluster.Config{
-		Bin: binaries, Nodes: 1, Args: []string{"--reserve", "1MiB", "--block-services", "6"},
+	s := &nfsServer{c: scenario.StartBelow(t, t.TempDir(), cluster.Config{
+		Bin: scenario.Binaries(), Nodes: 1, Args: []string{"--reserve", "1MiB", "--block-services", "6"},
 	})}
-	run(t, s.c, "mkdir", "/once", "/change")
-	run(t, s.c, "policy", "set", "/change", "files=changeable")
+	scenario.Run(t, s.c, "mkdir", "/once", "/change")
+	scenario.Run(t, s.c, "policy", "set", "/change", "files=changeable")
 	setKernel(t, "sys/fs/leases-enable", "0")
 	var err error
 	s.plain, err = s.c.Mount("--dir-timeout", "0")
@@ -47,7 +48,7 @@ func startNFS(t *testing.T) *nfsServer {
 	s.start(t, "sync")
 	t.Cleanup(func() {
 		if s.stop(t); t.Failed() {
-			t.Log(sh(t, "tail -n 30 %s.log", s.export.Dir))
+			t.Log(scenario.Sh(t, "tail -n 30 %s.log", s.export.Dir))
 		}
 	})
 	return s
@@ -60,7 +61,7 @@ func setKernel(t *testing.T, file, value string) {
 
 func (s *nfsServer) start(t *testing.T, option string) {
 	// insecure admits the unprivileged port of proxyNFS.
-	sh(t, "exportfs -o rw,%s,insecure,no_subtree_check,mountpoint,no_root_squash,fsid=0 127.0.0.1:%s",
+	scenario.Sh(t, "exportfs -o rw,%s,insecure,no_subtree_check,mountpoint,no_root_squash,fsid=0 127.0.0.1:%s",
 		option, s.export.Dir)
 	setKernel(t, "fs/nfsd/nfsv4leasetime", "10")
 	setKernel(t, "fs/nfsd/nfsv4gracetime", "10")
@@ -71,7 +72,7 @@ func (s *nfsServer) start(t *testing.T, option string) {
 
 func (s *nfsServer) stop(t *testing.T) {
 	setKernel(t, "fs/nfsd/threads", "0")
-	sh(t, "exportfs -au; exportfs -f")
+	scenario.Sh(t, "exportfs -au; exportfs -f")
 }
 
 // restart is an orderly restart of the server and its mount.
@@ -164,7 +165,7 @@ func (c nfsClient) writeUncommitted(path, data string) (commit func() error) {
 
 // evict makes the server close its cached files, and the kernel forget their inodes.
 func (c nfsClient) evict() {
-	sh(c.T, "exportfs -f")
+	scenario.Sh(c.T, "exportfs -f")
 	time.Sleep(time.Second) // files are closed in the background
 	for range 3 {
 		setKernel(c.T, "sys/vm/drop_caches", "2")

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/internal/testing/wait"
+	"eggsfs/jepsen/scenario"
 )
 
 // The tests of this file use Linux's NFS server and client: make kernel-test PART=NFS.
@@ -38,7 +39,8 @@ func TestNFS(t *testing.T) {
 		c.fails(unix.Access(c.nfs+".snapshot", 0), unix.EACCES)
 	})
 	setKernel(t, "sys/fs/leases-enable", "1")
-	sh(t, "%s/eggsfuse --export %s/handles /mnt 2>&1 | grep fs.leases-enable=0", binaries, t.TempDir())
+	scenario.Sh(t, "%s/eggsfuse --export %s/handles /mnt 2>&1 | grep fs.leases-enable=0", scenario.Binaries(),
+		t.TempDir())
 }
 
 func TestNFSFaults(t *testing.T) {
@@ -55,7 +57,7 @@ func nfsIsDurable(c nfsClient) {
 	c.has(c.local+"f", data)
 	c.evict()
 	out := c.TempDir() + "/out"
-	sh(c.T, "mv %sf %s", c.nfs, out)
+	scenario.Sh(c.T, "mv %sf %s", c.nfs, out)
 	c.has(out, data)
 
 	f := c.open(c.nfs+"g", os.O_RDWR|os.O_CREATE|os.O_EXCL)
@@ -114,7 +116,7 @@ func nfsKeepsHandles(c nfsClient) {
 	c.ok(os.Rename(c.nfs+"moved.0", c.nfs+"a/b/moved"))
 	c.ok(os.Rename(c.local+"renamed.0", c.local+"renamed"))
 	c.ok(errors.Join(os.Link(c.local+"linked.0", c.local+"linked"), os.Remove(c.local+"linked.0")))
-	collect := func() { run(c.T, c.c, "gc", "--now", "--yes", c.path) }
+	collect := func() { scenario.Run(c.T, c.c, "gc", "--now", "--yes", c.path) }
 	for i, event := range []func(){func() {}, collect, func() { c.restart(c.T) }} {
 		for name := range files {
 			c.put(c.local+name, fmt.Sprint(name, i))
@@ -169,7 +171,7 @@ func nfsLocks(c nfsClient) {
 func nfsExceedsSpillMax(c nfsClient) {
 	data := noise(4 * nfsSpillMax)
 	received := func() (n int) {
-		_, err := fmt.Sscanf(sh(c.T, "cat /proc/%d/io", c.c.Node(0).PID()), "rchar: %d", &n)
+		_, err := fmt.Sscanf(scenario.Sh(c.T, "cat /proc/%d/io", c.c.Node(0).PID()), "rchar: %d", &n)
 		c.ok(err)
 		return n
 	}
@@ -189,10 +191,10 @@ func nfsExceedsSpillMax(c nfsClient) {
 func nfsResendsAfterRefusal(c nfsClient) {
 	data := noise(4 << 20)
 	commit := c.writeUncommitted(c.nfs+"f", data)
-	run(c.T, c.c, "policy", "set", c.path, "quota=1KiB")
+	scenario.Run(c.T, c.c, "policy", "set", c.path, "quota=1KiB")
 	c.evict()
 	c.has(c.local+"f", "")
-	run(c.T, c.c, "policy", "set", c.path, "quota=1GiB")
+	scenario.Run(c.T, c.c, "policy", "set", c.path, "quota=1GiB")
 	wait.NoError(c, "the quota is raised", func() error { return os.WriteFile(c.local+"g", []byte(data), 0o644) })
 	c.ok(commit())
 	c.has(c.local+"f", data)
@@ -238,14 +240,14 @@ func nfsCopiesThroughFaults(c nfsClient) {
 	advances(&copied)
 	c.c.Node(0).Kill()
 	time.Sleep(5 * time.Second)
-	startNode(c.T, c.c.Node(0))
+	scenario.StartNode(c.T, c.c.Node(0))
 	advances(&copied)
 	if n := failed.Load(); n > 0 {
 		c.Errorf("%d copies have failed instead of waiting", n)
 	}
 	c.crash(c.T)
 	advances(&copied)
-	run(c.T, c.c, "policy", "set", c.path, fmt.Sprint("quota=", (copied.Load()+3)*int64(len(data))+1<<20))
+	scenario.Run(c.T, c.c, "policy", "set", c.path, fmt.Sprint("quota=", (copied.Load()+3)*int64(len(data))+1<<20))
 	advances(&failed)
 	stop()
 	copier.Wait()

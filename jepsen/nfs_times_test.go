@@ -6,6 +6,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"eggsfs/jepsen/scenario"
 )
 
 // Copies keep their times. After a start or another file's loss, the export used to fail the next COMMIT of any file.
@@ -40,7 +42,7 @@ func nfsKeepsTimes(c nfsClient, name string) {
 		file := name + tool.suffix
 		c.put(dir+file, data)
 		c.ok(os.Chtimes(dir+file, want, want))
-		sh(c.T, "cd %s; "+tool.command, dir, file, c.nfs)
+		scenario.Sh(c.T, "cd %s; "+tool.command, dir, file, c.nfs)
 		c.has(c.local+file, data)
 		st, err := os.Stat(c.local + file)
 		c.ok(err)

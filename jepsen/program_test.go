@@ -10,6 +10,7 @@ import (
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // TestReleasedProgram: a program that was written for the released Go interface still compiles, in a module of
@@ -18,7 +19,7 @@ func TestReleasedProgram(t *testing.T) {
 	needs.Mount(t)
 	t.Parallel()
 	program := buildProgram(t, "..")
-	c := start(t, 1, "--reserve", "1 MiB")
+	c := scenario.Start(t, 1, "--reserve", "1 MiB")
 	if out := runProgram(t, c, program, "new library"); out != "done" {
 		t.Errorf("the program printed %q, want %q", out, "done")
 	}

@@ -16,30 +16,33 @@ import (
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
 func retireAfter(t *testing.T, c *cluster.Cluster, d time.Duration) {
 	t.Helper()
-	fact(t, library(t, c), &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: &wire.PutCluster{
-		RetireAfterNs: int64(d),
-	}}})
+	scenario.Fact(t, scenario.Library(t, c),
+		&wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: &wire.PutCluster{
+			RetireAfterNs: int64(d),
+		}}})
 }
 
 // TestRepairResumes: nodes are killed in turn during a throttled repair. Others resume it until every file has full
 // redundancy. No partial work of the killed nodes is left over.
 func TestRepairResumes(t *testing.T) {
-	c := start(t, 3, "--gc-interval", "2s", "--repair-rate", "1MiB")
-	o := library(t, c)
-	mnt := mount(t, c)
+	c := scenario.Start(t, 3, "--gc-interval", "2s", "--repair-rate", "1MiB")
+	o := scenario.Library(t, c)
+	mnt := scenario.Mount(t, c)
 	src := t.TempDir()
-	sh(t, `for i in $(seq 60); do head -c 4000000 /dev/urandom >%[1]s/f$i; done; cp -a %[1]s/. %[2]s/`, src, mnt)
+	scenario.Sh(t,
+		`for i in $(seq 60); do head -c 4000000 /dev/urandom >%[1]s/f$i; done; cp -a %[1]s/. %[2]s/`, src, mnt)
 	retireAfter(t, c, 3*time.Second)
 	var disks []eggs.DiskID
 	for _, name := range []string{"01", "02"} {
-		d, folder := aDisk(t, o, c.Node(2), name)
+		d, folder := scenario.ADisk(t, o, c.Node(2), name)
 		disks = append(disks, d)
-		sh(t, "find %s -mindepth 1 -delete", folder)
+		scenario.Sh(t, "find %s -mindepth 1 -delete", folder)
 	}
 	left := func() (n uint64) {
 		all, err := repair.LeftOn(context.Background(), o, disks)
@@ -65,11 +68,11 @@ func TestRepairResumes(t *testing.T) {
 		require.NoError(t, c.Node(i).Start())
 		require.NoError(t, c.Node(i).WaitReady(t.Context()))
 	}
-	fullAgain(t, c, 3*time.Minute)
-	sh(t, "diff -r %s %s", src, mnt)
-	run(t, c, "check")
+	scenario.FullAgain(t, c, 3*time.Minute)
+	scenario.Sh(t, "diff -r %s %s", src, mnt)
+	scenario.Run(t, c, "check")
 	time.Sleep(5 * time.Minute) // the scratch files of killed repairers expire meanwhile
-	nothingIsLeft(t, c, mnt)
+	scenario.NothingIsLeft(t, c, mnt)
 }
 
 // readsFor reads a file repeatedly, bypassing the page cache, until stop. It returns MiB/s.
@@ -101,10 +104,10 @@ func TestMeasureRepair(t *testing.T) {
 		rate string
 		wipe bool
 	}{{"0", false}, {"0", true}, {"64MiB", true}} {
-		c := start(t, 3, "--gc-interval", "10m", "--repair-rate", x.rate)
-		o := library(t, c)
-		mnt := mount(t, c)
-		sh(t, `for i in $(seq 20); do head -c 50000000 /dev/urandom >%[1]s/f$i; done
+		c := scenario.Start(t, 3, "--gc-interval", "10m", "--repair-rate", x.rate)
+		o := scenario.Library(t, c)
+		mnt := scenario.Mount(t, c)
+		scenario.Sh(t, `for i in $(seq 20); do head -c 50000000 /dev/urandom >%[1]s/f$i; done
 			head -c 200000000 /dev/urandom >%[1]s/read`, mnt)
 		file := filepath.Join(mnt, "read")
 		limit := time.Now().Add(8 * time.Second)
@@ -112,15 +115,15 @@ func TestMeasureRepair(t *testing.T) {
 		size := int64(0)
 		var disks []eggs.DiskID
 		for _, name := range []string{"01", "02", "03", "04", "05", "06"} {
-			d, folder := aDisk(t, o, c.Node(2), name)
+			d, folder := scenario.ADisk(t, o, c.Node(2), name)
 			disks = append(disks, d)
 			size += bytesBelow(t, folder)
 			if x.wipe {
-				sh(t, "find %s -mindepth 1 -delete", folder)
+				scenario.Sh(t, "find %s -mindepth 1 -delete", folder)
 			}
 		}
 		for _, d := range disks {
-			fact(t, o, &wire.CdcRequest{Op: &wire.CdcRequest_PutDisk{PutDisk: &wire.PutDisk{
+			scenario.Fact(t, o, &wire.CdcRequest{Op: &wire.CdcRequest_PutDisk{PutDisk: &wire.PutDisk{
 				Disk: &wire.DiskFact{Id: uint64(d), Retired: true, Why: "a measurement"}, Mask: 4,
 			}}})
 		}
@@ -144,7 +147,7 @@ func TestMeasureRepair(t *testing.T) {
 		t.Logf("rate %s, rebuilt %v: %d MiB repaired in %s: %.0f MiB/s; a reader has %.0f MiB/s alone, %.0f during it: %.2f",
 			x.rate, x.wipe, size>>20, took.Round(100*time.Millisecond), float64(size>>20)/took.Seconds(),
 			alone, during, during/alone)
-		nothingIsLeft(t, c, mnt)
+		scenario.NothingIsLeft(t, c, mnt)
 		c.Close()
 	}
 }

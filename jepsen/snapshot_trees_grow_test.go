@@ -18,6 +18,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // fillTree creates a directory with small files, perDir in each of its subdirectories.
@@ -51,7 +52,7 @@ func fillTree(t *testing.T, c *cluster.Cluster, name string, files, perDir int) 
 
 // measureEggs runs eggs under time(1): the rusage of a direct child would include the peak memory of this process.
 func measureEggs(t *testing.T, c *cluster.Cluster, line string) (out []byte, peakMiB int) {
-	args := append([]string{"-f", "\n%M", filepath.Join(binaries, "eggs")}, c.ClientFlags()...)
+	args := append([]string{"-f", "\n%M", filepath.Join(scenario.Binaries(), "eggs")}, c.ClientFlags()...)
 	cmd := exec.CommandContext(t.Context(), "/usr/bin/time", append(args, strings.Fields(line)...)...)
 	var messages bytes.Buffer
 	cmd.Stderr = &messages
@@ -70,9 +71,9 @@ func measureEggs(t *testing.T, c *cluster.Cluster, line string) (out []byte, pea
 func TestMeasureSnapshotTrees(t *testing.T) {
 	const limitMiB = 256
 	files, perDir := setting(t, "FILES", 1_000_000), setting(t, "PER_DIR", 1000)
-	c := start(t, 3)
+	c := scenario.Start(t, 3)
 	fillTree(t, c, "large", files, perDir)
-	run(t, c, "snapshot", "make", "/large", "s0")
+	scenario.Run(t, c, "snapshot", "make", "/large", "s0")
 
 	report := func(what, line string) []byte {
 		out, peakMiB := measureEggs(t, c, line)
@@ -84,7 +85,7 @@ func TestMeasureSnapshotTrees(t *testing.T) {
 	if out := report("diff without changes", "snapshot diff /large s0"); len(out) > 0 {
 		t.Errorf("it lists %.200s", out)
 	}
-	l := library(t, c)
+	l := scenario.Library(t, c)
 	root, err := l.Walk(t.Context(), "/large")
 	require.NoError(t, err)
 	for first := 0; first < files; first += perDir {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/jepsen/scenario"
 )
 
 // TestSnapshots restores changed files and a removed tree with each method in docs/guide/undelete.md. Other tests do so
@@ -14,20 +15,20 @@ import (
 // exactly the tree of that time, not a newer one.
 func TestSnapshots(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1)
-	mnt, src := mount(t, c), t.TempDir()
-	sh(t, `mkdir -p %[1]s/sub/deep; echo inline >%[1]s/small; : >%[1]s/empty; ln -s small %[1]s/link
+	c := scenario.Start(t, 1)
+	mnt, src := scenario.Mount(t, c), t.TempDir()
+	scenario.Sh(t, `mkdir -p %[1]s/sub/deep; echo inline >%[1]s/small; : >%[1]s/empty; ln -s small %[1]s/link
 		head -c 12000000 /dev/urandom >%[1]s/big; head -c 300000 /dev/urandom >%[1]s/sub/deep/blocks
 		cp -a %[1]s %[2]s/tree; sleep 0.01`, src, mnt)
 	at := time.Now().UTC().Format("2006-01-02T15:04:05.000Z")
-	sh(t, `sleep 0.01; cd %s/tree; echo second >small; head -c 1000000 /dev/urandom >new; mv new big
+	scenario.Sh(t, `sleep 0.01; cd %s/tree; echo second >small; head -c 1000000 /dev/urandom >new; mv new big
 		rm empty; mkdir empty; rm sub/deep/blocks; echo other >sub/deep/blocks; echo late >sub/late`, mnt)
 	live := mnt + "/tree/.snapshot/" + at
 	same(t, src, live)
-	if got := sh(t, "ls -A %s/tree", mnt); got != "big\nempty\nlink\nsmall\nsub" {
+	if got := scenario.Sh(t, "ls -A %s/tree", mnt); got != "big\nempty\nlink\nsmall\nsub" {
 		t.Errorf("a listing shows\n%s", got)
 	}
-	sh(t, "rm -r %s/tree", mnt)
+	scenario.Sh(t, "rm -r %s/tree", mnt)
 
 	same(t, src, mnt+"/.snapshot/"+at+"/tree")
 	then, err := c.Mount("--snapshot", at)
@@ -36,28 +37,28 @@ func TestSnapshots(t *testing.T) {
 	then.Close()
 
 	// --at accepts the start time of a version, as eggs snapshots prints it.
-	lines := strings.Split(run(t, c, "snapshots", "/tree/small"), "\n")
+	lines := strings.Split(scenario.Run(t, c, "snapshots", "/tree/small"), "\n")
 	if len(lines) != 4 || !strings.HasPrefix(lines[1], "replaced") || !strings.HasPrefix(lines[2], "deleted") {
 		t.Fatalf("eggs snapshots says\n%s", strings.Join(lines, "\n"))
 	}
 	for i, want := range []string{"inline\n", "second\n"} {
 		since := strings.Fields(lines[i+1])[3]
-		if got := run(t, c, "cat", "--at", since, "/tree/small"); got != want {
+		if got := scenario.Run(t, c, "cat", "--at", since, "/tree/small"); got != want {
 			t.Errorf("version %d, since %s, is %q, want %q", i, since, got, want)
 		}
 	}
 
 	undelete := []string{"undelete", "-r", "--at", at, "/tree"}
-	would := run(t, c, append(undelete, "--dry-run")...)
+	would := scenario.Run(t, c, append(undelete, "--dry-run")...)
 	if _, err := os.Lstat(mnt + "/tree"); !os.IsNotExist(err) {
 		t.Fatalf("after a dry run the tree is there: %v", err)
 	}
-	run(t, c, "undelete", "--at", at, "/tree/sub/deep/blocks")
-	sh(t, "cmp %s/sub/deep/blocks %s/tree/sub/deep/blocks; test ! -e %[2]s/tree/big", src, mnt)
-	sh(t, "rm -r %s/tree", mnt)
-	if back := run(t, c, undelete...); back != would || strings.Count(back, "\n") != 8 {
+	scenario.Run(t, c, "undelete", "--at", at, "/tree/sub/deep/blocks")
+	scenario.Sh(t, "cmp %s/sub/deep/blocks %s/tree/sub/deep/blocks; test ! -e %[2]s/tree/big", src, mnt)
+	scenario.Sh(t, "rm -r %s/tree", mnt)
+	if back := scenario.Run(t, c, undelete...); back != would || strings.Count(back, "\n") != 8 {
 		t.Errorf("came back:\n%sthe dry run had said:\n%s", back, would)
 	}
 	same(t, src, mnt+"/tree")
-	nothingIsLeft(t, c, mnt)
+	scenario.NothingIsLeft(t, c, mnt)
 }

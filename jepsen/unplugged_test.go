@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // TestUnpluggedDisks: all disks of a running node vanish, become absent, stay away through a restart, and return. No
@@ -18,13 +19,13 @@ import (
 // and `undelete --lost` replaced intact files.
 func TestUnpluggedDisks(t *testing.T) {
 	t.Parallel()
-	c := startInMemory(t, 1)
+	c := scenario.StartInMemory(t, 1)
 	data := t.TempDir() + "/data"
-	mnt := mount(t, c)
-	sh(t, "head -c 3M /dev/urandom >%s; cd %s; mkdir changeable; echo older >input", data, mnt)
-	run(t, c, "policy", "set", "/changeable", "files=changeable")
-	sh(t, "cd %s; cp %[2]s input; cp %[2]s changeable/log", mnt, data)
-	mnt = mount(t, c) // it has nothing cached
+	mnt := scenario.Mount(t, c)
+	scenario.Sh(t, "head -c 3M /dev/urandom >%s; cd %s; mkdir changeable; echo older >input", data, mnt)
+	scenario.Run(t, c, "policy", "set", "/changeable", "files=changeable")
+	scenario.Sh(t, "cd %s; cp %[2]s input; cp %[2]s changeable/log", mnt, data)
+	mnt = scenario.Mount(t, c) // it has nothing cached
 	const create = `exec 3>%s/%s; dd if=%s bs=1M conv=fsync >&3; echo; read; %s`
 	synced := startPaused(t, create, mnt, "synced", data, "")
 	jobs := []*pausedJob{
@@ -42,23 +43,23 @@ func TestUnpluggedDisks(t *testing.T) {
 	synced.resume()
 	synced.succeeds()
 	require.NoError(t, c.Node(0).Stop())
-	startNode(t, c.Node(0))
-	waitOutput(t, c, "unavailable: too few blocks are reachable", "status")
-	run(t, c, "undelete", "--lost", "/")
+	scenario.StartNode(t, c.Node(0))
+	scenario.WaitOutput(t, c, "unavailable: too few blocks are reachable", "status")
+	scenario.Run(t, c, "undelete", "--lost", "/")
 
 	require.NoError(t, os.Rename(disks+".unplugged", disks))
 	for _, j := range jobs {
 		j.succeeds()
 	}
-	sh(t, `cd %s; cmp %[2]s input; cmp %[2]s synced
-		cat %[2]s %[2]s | cmp - output; cat %[2]s %[2]s | cmp - changeable/log`, mount(t, c), data)
+	scenario.Sh(t, `cd %s; cmp %[2]s input; cmp %[2]s synced
+		cat %[2]s %[2]s | cmp - output; cat %[2]s %[2]s | cmp - changeable/log`, scenario.Mount(t, c), data)
 }
 
 // makeAbsent shortens retire-after, and waits until all disks are absent.
 func makeAbsent(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	run(t, c, "cluster", "set", "retire-after=5s")
-	waitEggs(t, c, "all disks are absent", func(out string) bool {
+	scenario.Run(t, c, "cluster", "set", "retire-after=5s")
+	scenario.WaitEggs(t, c, "all disks are absent", func(out string) bool {
 		return strings.Count(out, `"absent"`) == strings.Count(out, `"id"`)
 	}, "-o", "json", "disk", "list")
 }

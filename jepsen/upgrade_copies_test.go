@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
@@ -25,7 +26,7 @@ func (p *peers) copies(releases []release) {
 		p.eggs("policy", "set", to, "files=changeable")
 	}
 	require.NoError(p.t, os.WriteFile(by.Dir+from+"/source", data, 0o644))
-	sh(p.t, "cp %[1]s/source %[2]s/copy", by.Dir+from, by.Dir+to)
+	scenario.Sh(p.t, "cp %[1]s/source %[2]s/copy", by.Dir+from, by.Dir+to)
 	p.eggs("cp", from+"/source", to+"/changed")
 	want := map[string][]byte{"copy": data, "changed": data}
 	if err := os.Link(by.Dir+from+"/source", by.Dir+to+"/link"); links && err == nil {
@@ -34,7 +35,8 @@ func (p *peers) copies(releases []release) {
 		p.t.Errorf("link(2) with protocol %d: %v", p.protocol, err)
 	}
 	if changeable {
-		sh(p.t, "printf end >>%[1]s; printf patch | dd of=%[1]s bs=1 seek=5000000 conv=notrunc", by.Dir+to+"/changed")
+		scenario.Sh(p.t, "printf end >>%[1]s; printf patch | dd of=%[1]s bs=1 seek=5000000 conv=notrunc",
+			by.Dir+to+"/changed")
 		want["changed"] = append(bytes.Clone(data), "end"...)
 		copy(want["changed"][5000000:], "patch")
 	}

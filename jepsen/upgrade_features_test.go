@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
@@ -39,14 +40,14 @@ func featuresDuringUpgrade(t *testing.T, r release) {
 	needs.Programs(t, "setfacl", "setfattr", "setpriv")
 	u := &featureUpgrade{
 		t: t, r: r, key: filepath.Join(t.TempDir(), "ann.key"), mirrorLog: filepath.Join(t.TempDir(), "mirror.log"),
-		source:  startOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB"),
-		replica: startOf(t, r.bin, 1, "--block-services", "3", "--reserve", "1 MiB"),
+		source:  scenario.StartOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB"),
+		replica: scenario.StartOf(t, r.bin, 1, "--block-services", "3", "--reserve", "1 MiB"),
 	}
 	waitProtocol(t, u.source, r.protocol)
 	waitProtocol(t, u.replica, r.protocol)
 	makeVolume(t, u.source, "/ann", "files=changeable", "stored=1GiB", "snapshot=0")
 	makeVolume(t, u.replica, "/copy")
-	run(t, u.source, "key", "make", "--role", "client", "--volume", "/ann", "ann", "-o", u.key)
+	scenario.Run(t, u.source, "key", "make", "--role", "client", "--volume", "/ann", "ann", "-o", u.key)
 	u.old = u.mountVolume(r.bin).Dir
 	u.sh(storeFeatures)
 	outside, err := u.source.MountOf(r.bin)
@@ -54,11 +55,11 @@ func featuresDuringUpgrade(t *testing.T, r release) {
 	u.sh("cd " + outside.Dir + storeLastLink)
 	u.makeSnapshot(r.bin)
 	u.sh(`$oldeggs snapshot hold /ann step0; $oldeggs snapshot schedule /ann weekly=8; rm $old/removed`)
-	run(t, u.replica, "mirror", "follow", "/copy", strings.Join(u.source.Addrs(), ",")+"/")
+	scenario.Run(t, u.replica, "mirror", "follow", "/copy", strings.Join(u.source.Addrs(), ",")+"/")
 	u.startMirror(r.bin)
 	u.checkReplica()
 
-	u.now = u.mountVolume(binaries).Dir
+	u.now = u.mountVolume(scenario.Binaries()).Dir
 	for _, n := range u.source.Nodes() {
 		upgradeNode(t, u.source, n)
 		u.step(fmt.Sprintf("node %d is new", n.Index+1))
@@ -70,7 +71,7 @@ func featuresDuringUpgrade(t *testing.T, r release) {
 	waitProtocol(t, u.replica, int(wire.MaxVersion))
 	u.step("the replica is new")
 	u.stopMirror()
-	u.startMirror(binaries)
+	u.startMirror(scenario.Binaries())
 	u.step("the mirror is new")
 	u.stopMirror()
 	u.finish()
@@ -90,7 +91,7 @@ func (u *featureUpgrade) checkLastLink(mount string) {
 	u.t.Helper()
 	counts := func(dir, bytes string) {
 		has := regexp.MustCompile(`"bytes": *` + bytes + `\b`)
-		waitEggs(u.t, u.source, dir+" counts "+bytes+" bytes", has.MatchString, "du", "-o", "json", dir)
+		scenario.WaitEggs(u.t, u.source, dir+" counts "+bytes+" bytes", has.MatchString, "du", "-o", "json", dir)
 	}
 	counts("/outside", "5000")
 	u.sh("cd " + mount + `/outside; $oldeggs policy set /outside files=changeable; $oldeggs mkdir /moved
@@ -102,7 +103,8 @@ func (u *featureUpgrade) checkLastLink(mount string) {
 // makeVolume creates a volume in a new cluster, whose nodes may not all have learnt its protocol yet.
 func makeVolume(t *testing.T, c *cluster.Cluster, args ...string) {
 	t.Helper()
-	waitEggs(t, c, "a new volume", func(string) bool { return true }, append([]string{"volume", "make"}, args...)...)
+	scenario.WaitEggs(t, c, "a new volume", func(string) bool { return true },
+		append([]string{"volume", "make"}, args...)...)
 }
 
 func (u *featureUpgrade) mountVolume(bin string) *cluster.Mount {
@@ -115,8 +117,10 @@ func (u *featureUpgrade) mountVolume(bin string) *cluster.Mount {
 // sh runs a script for the source cluster, with the functions of linkAssertions.
 func (u *featureUpgrade) sh(script string) {
 	u.t.Helper()
-	sh(u.t, "export EGGS_CLUSTER=%s EGGS_KEY_FILE=%s; oldeggs=%s/eggs neweggs=%s/eggs key=%s old=%s new=%s step=%d\n"+
-		"umask 022; cd %s\n%s\n%s", strings.Join(u.source.Addrs(), ","), u.source.Key(), u.r.bin, binaries, u.key,
+	scenario.Sh(u.t,
+		"export EGGS_CLUSTER=%s EGGS_KEY_FILE=%s; oldeggs=%s/eggs neweggs=%s/eggs key=%s old=%s new=%s step=%d\n"+
+			"umask 022; cd %s\n%s\n%s", strings.Join(u.source.Addrs(), ","), u.source.Key(), u.r.bin,
+		scenario.Binaries(), u.key,
 		u.old, u.now, len(u.snapshots), u.t.TempDir(), linkAssertions, script)
 }
 
@@ -125,7 +129,7 @@ func (u *featureUpgrade) step(name string) {
 	u.t.Helper()
 	u.t.Log(name)
 	u.sh(checkVolumeAndSnapshots)
-	for _, bin := range []string{u.r.bin, binaries} {
+	for _, bin := range []string{u.r.bin, scenario.Binaries()} {
 		m := u.mountVolume(bin) // has nothing in its caches
 		for i, want := range u.snapshots {
 			u.expectTree(fmt.Sprint(m.Dir, "/.snapshot/step", i), want)
@@ -134,7 +138,7 @@ func (u *featureUpgrade) step(name string) {
 	}
 	u.sh("by=old writer=$old reader=$new" + useStoredLinks + useStoredACLs)
 	u.sh("by=new writer=$new reader=$old" + useStoredLinks + useStoredACLs)
-	u.makeSnapshot([]string{u.r.bin, binaries}[len(u.snapshots)%2])
+	u.makeSnapshot([]string{u.r.bin, scenario.Binaries()}[len(u.snapshots)%2])
 	u.checkReplica()
 }
 
@@ -147,7 +151,7 @@ func (u *featureUpgrade) makeSnapshot(bin string) {
 // manifest lists what snapshots and mirrors preserve of a tree, including link counts and ACLs.
 func (u *featureUpgrade) manifest(dir string) string {
 	u.t.Helper()
-	return sh(u.t, `set -o pipefail; cd %s; find . ! -type d -printf '%%p %%y %%n %%s %%T@ %%l\n' | sort
+	return scenario.Sh(u.t, `set -o pipefail; cd %s; find . ! -type d -printf '%%p %%y %%n %%s %%T@ %%l\n' | sort
 		find . ! -type l | sort | xargs getfacl -n
 		find . -type f | sort | xargs getfattr -d; find . -type f | sort | xargs cksum`, dir)
 }
@@ -184,7 +188,7 @@ func (u *featureUpgrade) checkReplica() {
 	t.Helper()
 	changed := time.Now()
 	want := u.manifest(u.old)
-	waitEggs(t, u.replica, "a round of the mirror", func(out string) bool {
+	scenario.WaitEggs(t, u.replica, "a round of the mirror", func(out string) bool {
 		if !u.mirror.Running() {
 			t.Fatalf("the mirror has exited: %v\n%s", u.mirror.Err(), procs.LogTail(u.mirrorLog))
 		}
@@ -213,19 +217,19 @@ func (u *featureUpgrade) finish() {
 	u.expectTree(u.mountVolume(u.r.bin).Dir, u.snapshots[0])
 	u.sh(`$neweggs snapshot hold --undo /ann step0; $neweggs snapshot remove /ann step0`)
 
-	_, err := u.replica.EggsOf(t.Context(), binaries, "mirror", "promote", "/copy")
+	_, err := u.replica.EggsOf(t.Context(), scenario.Binaries(), "mirror", "promote", "/copy")
 	require.NoError(t, err)
-	promoted, err := u.replica.MountOf(binaries, "--cross-volumes")
+	promoted, err := u.replica.MountOf(scenario.Binaries(), "--cross-volumes")
 	require.NoError(t, err)
 	u.expectTree(promoted.Dir+"/copy", u.snapshots[len(u.snapshots)-1])
 	u.sh("cd " + promoted.Dir + `/copy; echo promoted >a/log; holds b/log promoted`)
 
-	whole, err := u.source.MountOf(binaries)
+	whole, err := u.source.MountOf(scenario.Binaries())
 	require.NoError(t, err)
 	t.Run("S3", (&linkUpgrade{c: u.source, r: u.r, old: whole, now: whole}).checkGateway)
 
 	for _, c := range []*cluster.Cluster{u.source, u.replica} {
-		for _, bin := range []string{u.r.bin, binaries} {
+		for _, bin := range []string{u.r.bin, scenario.Binaries()} {
 			_, err := c.EggsOf(t.Context(), bin, "fsck")
 			require.NoError(t, err)
 		}

@@ -18,6 +18,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
@@ -32,13 +33,13 @@ type linkUpgrade struct {
 // once the last node is upgraded. Then the release's programs use links that new programs have made: they read them
 // correctly, corrupt neither content nor counts, and are refused writes as early as their code allows.
 func linksDuringUpgrade(t *testing.T, r release) {
-	c := startOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
+	c := scenario.StartOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, r.protocol)
 	u := &linkUpgrade{c: c, r: r}
 	var err error
 	u.old, err = c.Mount()
 	require.NoError(t, err)
-	u.now, err = c.MountOf(binaries)
+	u.now, err = c.MountOf(scenario.Binaries())
 	require.NoError(t, err)
 
 	hasCopies := r.protocol >= wire.SharingVersion
@@ -93,7 +94,7 @@ func (u *linkUpgrade) upgradeNodes(t *testing.T) {
 
 // notes returns what the new eggs status says about hard links.
 func (u *linkUpgrade) notes(t *testing.T, flags ...string) string {
-	out, err := u.c.EggsOf(t.Context(), binaries, append([]string{"status", "-o", "json"}, flags...)...)
+	out, err := u.c.EggsOf(t.Context(), scenario.Binaries(), append([]string{"status", "-o", "json"}, flags...)...)
 	require.NoError(t, err)
 	var st struct{ Notes []string }
 	require.NoError(t, json.Unmarshal(out, &st))
@@ -159,8 +160,9 @@ func (u *linkUpgrade) checkGateway(t *testing.T) {
 // the two mounts.
 func (u *linkUpgrade) sh(t *testing.T, dir, script string) string {
 	t.Helper()
-	return sh(t, "export EGGS_CLUSTER=%s EGGS_KEY_FILE=%s; oldeggs=%s/eggs neweggs=%s/eggs dir=/%s\n"+
-		"old=%s$dir new=%s$dir; cd %s\n%s\n%s", strings.Join(u.c.Addrs(), ","), u.c.Key(), u.r.bin, binaries, dir,
+	return scenario.Sh(t, "export EGGS_CLUSTER=%s EGGS_KEY_FILE=%s; oldeggs=%s/eggs neweggs=%s/eggs dir=/%s\n"+
+		"old=%s$dir new=%s$dir; cd %s\n%s\n%s", strings.Join(u.c.Addrs(), ","), u.c.Key(), u.r.bin,
+		scenario.Binaries(), dir,
 		u.old.Dir, u.now.Dir, t.TempDir(), linkAssertions, script)
 }
 

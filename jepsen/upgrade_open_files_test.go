@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/jepsen/scenario"
 )
 
 // openFiles stay open on the released mount during a whole upgrade: a write-once stream, and a file that is changed in
@@ -58,7 +59,7 @@ func (o *openFiles) write() {
 // released writer, the spans that were written while another node was stopped.
 func (o *openFiles) finish() {
 	o.write()
-	waitHealthy(o.t, o.c)
+	scenario.WaitHealthy(o.t, o.c)
 	require.NoError(o.t, o.c.Node(0).Stop())
 	for _, f := range o.files {
 		require.NoError(o.t, f.Close())
@@ -68,6 +69,6 @@ func (o *openFiles) finish() {
 			}
 		}
 	}
-	startNode(o.t, o.c.Node(0))
-	waitHealthy(o.t, o.c)
+	scenario.StartNode(o.t, o.c.Node(0))
+	scenario.WaitHealthy(o.t, o.c)
 }

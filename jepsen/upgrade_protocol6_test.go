@@ -16,6 +16,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/jepsen/scenario"
 )
 
 const (
@@ -42,15 +43,15 @@ func startProtocol6(u *upgrade) *protocol6 {
 	t := u.t
 	t.Helper()
 	p := &protocol6{
-		upgrade: u, keys: t.TempDir(), library: library(t, u.c), random: rand.NewChaCha8([32]byte{}),
+		upgrade: u, keys: t.TempDir(), library: scenario.Library(t, u.c), random: rand.NewChaCha8([32]byte{}),
 		files: map[string][]byte{},
 	}
-	run(t, u.c, "mkdir", changeableDir, joinedDir, behindDir)
-	run(t, u.c, "policy", "set", changeableDir, "files=changeable")
+	scenario.Run(t, u.c, "mkdir", changeableDir, joinedDir, behindDir)
+	scenario.Run(t, u.c, "policy", "set", changeableDir, "files=changeable")
 	for name, role := range map[string]string{"mount": "client", "reader": "reader", "revoked": "client"} {
-		run(t, u.c, "key", "make", "--role", role, name, "-o", filepath.Join(p.keys, name))
+		scenario.Run(t, u.c, "key", "make", "--role", role, name, "-o", filepath.Join(p.keys, name))
 	}
-	run(t, u.c, "key", "revoke", "revoked")
+	scenario.Run(t, u.c, "key", "revoke", "revoked")
 	m, err := u.c.Mount("--write-behind", "--key-file", filepath.Join(p.keys, "mount"))
 	require.NoError(t, err)
 	p.behind = m.Dir
@@ -63,7 +64,7 @@ func startProtocol6(u *upgrade) *protocol6 {
 	p.create(u.old, changeableDir+"/log", 10)
 	// A file that only released binaries have changed and removed; end restores it.
 	require.NoError(t, os.WriteFile(u.old+changeableDir+"/removed", []byte("first\n"), 0o644))
-	sh(t, "cd '%s'; echo second >>removed; rm removed", u.old+changeableDir)
+	scenario.Sh(t, "cd '%s'; echo second >>removed; rm removed", u.old+changeableDir)
 	p.log, err = os.OpenFile(u.old+changeableDir+"/log", os.O_WRONLY|os.O_APPEND, 0)
 	require.NoError(t, err)
 	t.Cleanup(func() { p.log.Close() }) // before the mounts are closed
@@ -99,7 +100,7 @@ func (p *protocol6) step(name string) {
 	for i := range 20 {
 		p.create(p.behind, fmt.Sprintf("%s/%s %d", behindDir, name, i), 100*i)
 	}
-	run(t, p.c, "sync", p.behind)
+	scenario.Run(t, p.c, "sync", p.behind)
 	p.join(name)
 	p.checkKeys()
 
@@ -174,7 +175,7 @@ func (p *protocol6) checkKeys() {
 		{"mount", "cluster set replicas=3", false},
 		{"revoked", "ls /", false},
 	} {
-		for _, bin := range []string{p.oldBin, binaries} {
+		for _, bin := range []string{p.oldBin, scenario.Binaries()} {
 			args := append(strings.Fields(x.line), "--key-file", filepath.Join(p.keys, x.key))
 			_, err := p.c.EggsOf(p.t.Context(), bin, args...)
 			var exit *exec.ExitError
@@ -191,7 +192,7 @@ func (p *protocol6) end() {
 	t := p.t
 	t.Helper()
 	require.NoError(t, p.log.Close())
-	run(t, p.c, "undelete", changeableDir+"/removed")
+	scenario.Run(t, p.c, "undelete", changeableDir+"/removed")
 	const want = "first\nsecond\n"
 	if got, err := os.ReadFile(p.now + changeableDir + "/removed"); err != nil || string(got) != want {
 		t.Errorf("the restored file has %q, want %q (%v)", got, want, err)

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/releases"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
@@ -112,9 +113,9 @@ func upgradeNode(t *testing.T, c *cluster.Cluster, n *cluster.Node, whileStopped
 	for _, work := range whileStopped {
 		work()
 	}
-	n.Bin = binaries
-	startNode(t, n)
-	waitHealthy(t, c)
+	n.Bin = scenario.Binaries()
+	scenario.StartNode(t, n)
+	scenario.WaitHealthy(t, c)
 }
 
 // The load is busy while nodes restart and the protocol rises. During the other steps, it would take most of the
@@ -124,12 +125,12 @@ const busyPause, quietPause = 20 * time.Millisecond, 500 * time.Millisecond
 func upgradeFrom(t *testing.T, r release) {
 	old := r.bin
 	oldProgram, newProgram := buildProgram(t, r.source), buildProgram(t, "..")
-	c := startOf(t, old, 3, "--block-services", "3", "--reserve", "1 MiB")
+	c := scenario.StartOf(t, old, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, r.protocol)
-	l := startMountLoad(t, c, busyPause)
-	m, err := c.MountOf(binaries)
+	l := scenario.StartMountLoad(t, c, busyPause)
+	m, err := c.MountOf(scenario.Binaries())
 	require.NoError(t, err)
-	u := &upgrade{t: t, c: c, old: mount(t, c), now: m.Dir, oldBin: old, load: l, trees: map[string]string{}}
+	u := &upgrade{t: t, c: c, old: scenario.Mount(t, c), now: m.Dir, oldBin: old, load: l, trees: map[string]string{}}
 	if r.protocol >= 6 {
 		u.protocol6 = startProtocol6(u)
 	}
@@ -161,13 +162,13 @@ func upgradeFrom(t *testing.T, r release) {
 	}
 	u.fields()
 	if r.protocol >= wire.KeyRolesVersion && r.protocol < wire.RetainedVersion {
-		user := loginOf(t, c, old).home(t, "/user")
+		user := scenario.LoginOf(t, c, old).Home(t, "/user")
 		for _, command := range []string{"du", "df", "policy get .", "policy set . files=inherit", "snapshots .", "undelete f"} {
-			user.refused(owner, "eggs "+command, "the mount is too old")
+			user.Refused(scenario.Owner, "eggs "+command, "the mount is too old")
 		}
 	}
-	l.end()
-	for _, bin := range []string{binaries, old} {
+	l.End()
+	for _, bin := range []string{scenario.Binaries(), old} {
 		if out, err := c.EggsOf(t.Context(), bin, "fsck"); err != nil || !strings.HasPrefix(string(out), "clean: ") {
 			t.Errorf("%s/eggs fsck: %v\n%s", bin, err, out)
 		}
@@ -191,7 +192,7 @@ type upgrade struct {
 	old, now string            // a mount of the release, and one of this checkout
 	oldBin   string            // folder of the release's binaries
 	trees    map[string]string // the manifest of each directory when it was written
-	load     *mountLoad
+	load     *scenario.MountLoad
 
 	protocol6 *protocol6 // nil for an older release
 }
@@ -199,8 +200,8 @@ type upgrade struct {
 // quietStep is step with little load.
 func (u *upgrade) quietStep(name string) {
 	u.t.Helper()
-	u.load.setPause(quietPause)
-	defer u.load.setPause(busyPause)
+	u.load.SetPause(quietPause)
+	defer u.load.SetPause(busyPause)
 	u.step(name)
 }
 
@@ -210,7 +211,7 @@ func (u *upgrade) step(name string) {
 	begin := time.Now()
 	for _, x := range []struct{ mount, folder string }{{u.old, "old mount, "}, {u.now, "new mount, "}} {
 		folder := x.folder + name
-		sh(u.t, filesOfAllSorts, x.mount+"/"+folder)
+		scenario.Sh(u.t, filesOfAllSorts, x.mount+"/"+folder)
 		u.trees[folder] = manifest(u.t, x.mount+"/"+folder)
 	}
 	for folder, want := range u.trees {
@@ -224,8 +225,8 @@ func (u *upgrade) step(name string) {
 		u.protocol6.step(name)
 	}
 	read := time.Now()
-	for _, bin := range []string{u.oldBin, binaries} {
-		sh(u.t, commands, bin, strings.Join(u.c.Addrs(), ","), u.c.Key(), u.t.TempDir())
+	for _, bin := range []string{u.oldBin, scenario.Binaries()} {
+		scenario.Sh(u.t, commands, bin, strings.Join(u.c.Addrs(), ","), u.c.Key(), u.t.TempDir())
 	}
 	u.t.Logf("%s: files %s, commands %s", name, read.Sub(begin).Round(time.Second), time.Since(read).Round(time.Second))
 }
@@ -242,7 +243,7 @@ line'
 // manifest lists a directory's contents: names, kinds, attributes and checksums.
 func manifest(t *testing.T, dir string) string {
 	t.Helper()
-	return sh(t, `set -o pipefail; cd '%s'
+	return scenario.Sh(t, `set -o pipefail; cd '%s'
 		find . -printf '%%y %%m %%U %%G %%s %%T@ %%p %%l\n' | sort; getfattr -Rhd . | sort
 		find . -type f -print0 | sort -z | xargs -0 cksum`, dir)
 }
@@ -264,8 +265,8 @@ const commands = `export EGGS_CLUSTER=%[2]s EGGS_KEY_FILE=%[3]s; eggs=%[1]s/eggs
 func (u *upgrade) snapshots() {
 	u.t.Helper()
 	folder := "/old mount, no node is new/"
-	run(u.t, u.c, "undelete", folder+"removed")
-	run(u.t, u.c, "undelete", "--as", "before", folder+"replaced")
+	scenario.Run(u.t, u.c, "undelete", folder+"removed")
+	scenario.Run(u.t, u.c, "undelete", "--as", "before", folder+"replaced")
 	for name, want := range map[string]string{"removed": "removed\n", "before": "old\n", "replaced": "new\n"} {
 		if got, err := os.ReadFile(filepath.Join(u.now, folder, name)); err != nil || string(got) != want {
 			u.t.Errorf("%s has %q, want %q (%v)", name, got, want, err)
@@ -304,7 +305,7 @@ func compareFields(t *testing.T, c *cluster.Cluster, oldBin string, lines ...[]s
 	t.Helper()
 	for _, args := range lines {
 		var seen [3]map[string]bool
-		for i, bin := range []string{oldBin, binaries, oldBin} {
+		for i, bin := range []string{oldBin, scenario.Binaries(), oldBin} {
 			out, err := c.EggsOf(t.Context(), bin, append([]string{"-o", "json"}, args...)...)
 			require.NoError(t, err)
 			var answer any

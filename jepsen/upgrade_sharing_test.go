@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
@@ -46,11 +47,11 @@ type peers struct {
 // shareDuringUpgrade has mounts of the given releases and of this checkout use the same directories, while the nodes
 // are upgraded from one release.
 func shareDuringUpgrade(t *testing.T, from release, all []release) {
-	c := startOf(t, from.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
+	c := scenario.StartOf(t, from.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, from.protocol)
 	p := &peers{t: t, c: c, protocol: from.protocol}
-	p.mount("new", binaries, int(wire.MaxVersion))
-	p.mount("new with write-behind", binaries, int(wire.MaxVersion), "--write-behind")
+	p.mount("new", scenario.Binaries(), int(wire.MaxVersion))
+	p.mount("new with write-behind", scenario.Binaries(), int(wire.MaxVersion), "--write-behind")
 	p.current = slices.Clone(p.all)
 	for _, r := range all {
 		p.mount(r.number, r.bin, r.protocol)
@@ -83,7 +84,7 @@ func shareDuringUpgrade(t *testing.T, from release, all []release) {
 // eggs runs the eggs command of this checkout.
 func (p *peers) eggs(args ...string) {
 	p.t.Helper()
-	_, err := p.c.EggsOf(p.t.Context(), binaries, args...)
+	_, err := p.c.EggsOf(p.t.Context(), scenario.Binaries(), args...)
 	require.NoError(p.t, err)
 }
 
@@ -161,7 +162,7 @@ func (p *peers) awaitSharedLock(first, second peer) {
 		defer b.Close()
 		require.NoError(p.t, tryLock(a))
 		if err := tryLock(b); !errors.Is(err, syscall.EWOULDBLOCK) {
-			time.Sleep(pollPause)
+			time.Sleep(scenario.PollPause)
 			return fmt.Errorf("the second flock(2) returns %v", err)
 		}
 		return nil
@@ -286,7 +287,7 @@ func (p *peers) append() {
 		}
 		fmt.Fprintf(&script, "for line in {0..9}; do echo %d-$line >>%s/log; done &\n", i, m.Dir+dir)
 	}
-	sh(p.t, "%swait", script.String())
+	scenario.Sh(p.t, "%swait", script.String())
 	for _, m := range p.all {
 		b, err := os.ReadFile(m.Dir + dir + "/log")
 		if got := slices.Sorted(strings.FieldsSeq(string(b))); err != nil || !slices.Equal(got, want) {

@@ -11,6 +11,7 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
@@ -26,11 +27,11 @@ type snapshotUpgrade struct {
 // collector destroys nothing of the snapshot, and does not count it as freed. After the removal nothing is left.
 // Finally the release's programs write at the source of a mirror, and are refused at its replica.
 func snapshotsDuringUpgrade(t *testing.T, r release) {
-	c := startOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
+	c := scenario.StartOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, r.protocol)
-	u := &snapshotUpgrade{c, r, mount(t, c)}
+	u := &snapshotUpgrade{c, r, scenario.Mount(t, c)}
 	for _, dir := range []string{"by-mount", "by-command"} {
-		sh(t, filesOfAllSorts, u.old+"/data/"+dir)
+		scenario.Sh(t, filesOfAllSorts, u.old+"/data/"+dir)
 	}
 	if r.protocol >= changeableProtocol {
 		u.sh(t, writeChangeable)
@@ -42,7 +43,7 @@ func snapshotsDuringUpgrade(t *testing.T, r release) {
 	waitProtocol(t, c, int(wire.MaxVersion))
 	want := manifest(t, u.old+"/data")
 	wait.NoError(t, "all nodes have learnt the protocol", func() error {
-		_, err := c.EggsOf(t.Context(), binaries, "snapshot", "make", "/data", "before")
+		_, err := c.EggsOf(t.Context(), scenario.Binaries(), "snapshot", "make", "/data", "before")
 		return err
 	})
 	u.checkSnapshot(t, "at first", want)
@@ -58,7 +59,7 @@ func snapshotsDuringUpgrade(t *testing.T, r release) {
 
 	// Once the new collector has freed all that it may, the release's must find nothing.
 	wait.NoError(t, "the new collector succeeds", func() error {
-		_, err := c.EggsOf(t.Context(), binaries, "gc")
+		_, err := c.EggsOf(t.Context(), scenario.Binaries(), "gc")
 		return err
 	})
 	if freed := u.collect(t); freed != (collected{}) {
@@ -72,26 +73,27 @@ func snapshotsDuringUpgrade(t *testing.T, r release) {
 	wait.NoError(t, "the release's collector has freed what the snapshot retained", func() error {
 		time.Sleep(time.Second)
 		if r.protocol >= changeableProtocol { // otherwise the versions of changeable files stay for ten minutes
-			run(t, c, "gc", "--now", "--yes", "/")
+			scenario.Run(t, c, "gc", "--now", "--yes", "/")
 		}
-		run(t, c, "gc")
+		scenario.Run(t, c, "gc")
 		return c.CheckEmpty(t.Context())
 	})
-	nothingIsLeft(t, c, u.old)
+	scenario.NothingIsLeft(t, c, u.old)
 	u.sh(t, useMirror)
 }
 
 // sh runs a script with the functions of linkAssertions.
 func (u *snapshotUpgrade) sh(t *testing.T, script string) {
 	t.Helper()
-	sh(t, "export EGGS_CLUSTER=%s EGGS_KEY_FILE=%s; oldeggs=%s/eggs neweggs=%s/eggs old=%s; cd %s\n%s\n%s",
-		strings.Join(u.c.Addrs(), ","), u.c.Key(), u.r.bin, binaries, u.old, t.TempDir(), linkAssertions, script)
+	scenario.Sh(t, "export EGGS_CLUSTER=%s EGGS_KEY_FILE=%s; oldeggs=%s/eggs neweggs=%s/eggs old=%s; cd %s\n%s\n%s",
+		strings.Join(u.c.Addrs(), ","), u.c.Key(), u.r.bin, scenario.Binaries(), u.old, t.TempDir(),
+		linkAssertions, script)
 }
 
 // checkSnapshot reads the snapshot through a new mount, which has nothing in its caches.
 func (u *snapshotUpgrade) checkSnapshot(t *testing.T, when, want string) {
 	t.Helper()
-	m, err := u.c.MountOf(binaries)
+	m, err := u.c.MountOf(scenario.Binaries())
 	require.NoError(t, err)
 	defer m.Close()
 	if got := manifest(t, m.Dir+"/data/.snapshot/before"); got != want {
@@ -111,7 +113,8 @@ func (u *snapshotUpgrade) collect(t *testing.T) (sum collected) {
 	}
 	for _, form := range forms {
 		var r collected
-		require.NoError(t, json.Unmarshal([]byte(run(t, u.c, append([]string{"-o", "json", "gc"}, form...)...)), &r))
+		out := scenario.Run(t, u.c, append([]string{"-o", "json", "gc"}, form...)...)
+		require.NoError(t, json.Unmarshal([]byte(out), &r))
 		t.Logf("eggs gc %s: %+v", strings.Join(form, " "), r)
 		sum.Versions += r.Versions
 		sum.Directories += r.Directories

@@ -13,6 +13,7 @@ import (
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
 
 // TestUpgrade: a cluster is upgraded node by node to binaries with the next protocol version, while old clients write
@@ -24,9 +25,9 @@ func TestUpgrade(t *testing.T) {
 	needs.Mount(t)
 	t.Parallel()
 	next := t.TempDir()
-	sh(t, "go build -ldflags '-s -w -X eggsfs/wire.ahead=+' -o %s/ eggsfs/cmd/eggsnode", next)
-	c := startInMemory(t, 3, "--block-services", "3", "--reserve", "1 MiB")
-	l := startMountLoad(t, c, 150*time.Millisecond)
+	scenario.Sh(t, "go build -ldflags '-s -w -X eggsfs/wire.ahead=+' -o %s/ eggsfs/cmd/eggsnode", next)
+	c := scenario.StartInMemory(t, 3, "--block-services", "3", "--reserve", "1 MiB")
+	l := scenario.StartMountLoad(t, c, 150*time.Millisecond)
 	old := protocol(t, c)
 	for _, n := range c.Nodes() {
 		if v := protocol(t, c); v != old {
@@ -34,24 +35,24 @@ func TestUpgrade(t *testing.T) {
 		}
 		require.NoError(t, n.Stop())
 		n.Bin = next
-		startNode(t, n)
-		waitHealthy(t, c)
+		scenario.StartNode(t, n)
+		scenario.WaitHealthy(t, c)
 		if strings.Contains(n.LogTail(), "not handed over") {
 			t.Errorf("node %d stopped while it led:\n%s", n.Index+1, n.LogTail())
 		}
 	}
 	known, forgot := fmt.Sprintf(`"protocol": %d`, old+1), fmt.Sprintf(`"protocol": %d`, old)
-	waitOutput(t, c, known, "status", "-o", "json")
-	t.Logf("upgraded; the longest write or read of a file took %s", l.slowest().Round(time.Millisecond))
+	scenario.WaitOutput(t, c, known, "status", "-o", "json")
+	t.Logf("upgraded; the longest write or read of a file took %s", l.Slowest().Round(time.Millisecond))
 
 	// The refusals need the protocol in the node's folder, and an entry in it in the node's state.
 	for _, n := range c.Nodes() {
-		waitFile(t, n.Log(), fmt.Sprintf("the cluster speaks protocol %d now", old+1))
+		scenario.WaitFile(t, n.Log(), fmt.Sprintf("the cluster speaks protocol %d now", old+1))
 	}
-	lib := library(t, c)
+	lib := scenario.Library(t, c)
 	_, err := lib.Shard(t.Context(), 0)
 	require.NoError(t, err)
-	replicasEqual(t, c, lib, 1)
+	scenario.ReplicasEqual(t, c, lib, 1)
 	last := c.Node(2)
 	require.NoError(t, last.Stop())
 	refusedStart(t, last, "the cluster has come to version")
@@ -64,18 +65,18 @@ func TestUpgrade(t *testing.T) {
 	require.NoError(t, last.Start())
 	require.NoError(t, last.WaitReady(t.Context()))
 
-	l.end()
-	replicasEqual(t, c, lib, eggs.Groups)
+	l.End()
+	scenario.ReplicasEqual(t, c, lib, eggs.Groups)
 	stranger, err := c.Add()
 	require.NoError(t, err)
 	refusedStart(t, stranger, "the cluster has come to version")
-	nothingIsLeft(t, c, l.one)
+	scenario.NothingIsLeft(t, c, l.One)
 }
 
 // refusedStart starts a node with the old binary, which must exit with an error that contains words.
 func refusedStart(t *testing.T, n *cluster.Node, words string) {
 	t.Helper()
-	n.Bin = binaries
+	n.Bin = scenario.Binaries()
 	require.NoError(t, n.Start())
 	if err := n.WaitReady(t.Context()); err == nil || !strings.Contains(err.Error(), words) {
 		t.Fatalf("an old binary is started on node %d: %v, want a refusal that says %q", n.Index+1, err, words)
@@ -86,6 +87,6 @@ func refusedStart(t *testing.T, n *cluster.Node, words string) {
 func protocol(t *testing.T, c *cluster.Cluster) int {
 	t.Helper()
 	var st struct{ Protocol int }
-	require.NoError(t, json.Unmarshal([]byte(run(t, c, "status", "-o", "json")), &st))
+	require.NoError(t, json.Unmarshal([]byte(scenario.Run(t, c, "status", "-o", "json")), &st))
 	return st.Protocol
 }

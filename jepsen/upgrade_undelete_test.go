@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"eggsfs/internal/testing/needs"
+	"eggsfs/jepsen/scenario"
 )
 
 // storedAccidents runs on a mount of the release, in each of some directories at once.
@@ -22,21 +23,23 @@ const storedAccidents = `for d in new-mount old-mount old-command key; do (
 // the release. The command of the release works through a new mount.
 func undeleteAfterUpgrade(t *testing.T, r release) {
 	needs.Programs(t, "sqlite3", "setpriv")
-	c := startOf(t, r.bin, 1, "--reserve", "1MiB")
-	old := loginOf(t, c, r.bin).home(t, "/home", "files=changeable", "quota=1GiB")
-	old.ok(owner, storedAccidents)
+	c := scenario.StartOf(t, r.bin, 1, "--reserve", "1MiB")
+	old := scenario.LoginOf(t, c, r.bin).Home(t, "/home", "files=changeable", "quota=1GiB")
+	old.OK(scenario.Owner, storedAccidents)
 	upgradeNode(t, c, c.Node(0))
-	now := loginOf(t, c, binaries).home(t, "/home")
+	now := scenario.LoginOf(t, c, scenario.Binaries()).Home(t, "/home")
 
 	const tables = "cat tables/*.csv; sqlite3 tables/db 'select count(*) from t'; test ! -e tables/db-journal"
-	old.ok(owner, "cd old-mount; eggs undelete -r tables; "+tables, "\n1\n2\n1\n$")
-	now.ok(owner, "cd new-mount; eggs undelete -r tables; "+tables, "\n1\n2\n1\n$")
-	now.ok(owner, "cd new-mount; eggs undelete --as before result; cat before", "\nearlier\n$")
-	withKey := binaries + "/eggs " + strings.Join(c.ClientFlags(), " ") // the cluster's own command is the release's
-	sh(t, "%s undelete -r /home/key/tables", withKey)
-	sh(t, "%s undelete --as before /home/key/result", withKey)
-	now.ok(owner, "cd key; cat before; "+tables, "^earlier\n1\n2\n1\n$")
+	old.OK(scenario.Owner, "cd old-mount; eggs undelete -r tables; "+tables, "\n1\n2\n1\n$")
+	now.OK(scenario.Owner, "cd new-mount; eggs undelete -r tables; "+tables, "\n1\n2\n1\n$")
+	now.OK(scenario.Owner, "cd new-mount; eggs undelete --as before result; cat before", "\nearlier\n$")
+	// The cluster's own command is the release's.
+	withKey := scenario.Binaries() + "/eggs " + strings.Join(c.ClientFlags(), " ")
+	scenario.Sh(t, "%s undelete -r /home/key/tables", withKey)
+	scenario.Sh(t, "%s undelete --as before /home/key/result", withKey)
+	now.OK(scenario.Owner, "cd key; cat before; "+tables, "^earlier\n1\n2\n1\n$")
 
-	sh(t, "install %s/eggs %s/eggs", r.bin, now.top)
-	now.ok(owner, "cd old-command; eggs snapshots tables; eggs undelete tables/{1,2}.csv; "+tables, "\n1\n2\n1\n$")
+	scenario.Sh(t, "install %s/eggs %s/eggs", r.bin, now.Top)
+	now.OK(scenario.Owner, "cd old-command; eggs snapshots tables; eggs undelete tables/{1,2}.csv; "+tables,
+		"\n1\n2\n1\n$")
 }

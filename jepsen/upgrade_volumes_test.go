@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
+	"eggsfs/jepsen/scenario"
 	"eggsfs/wire"
 )
 
@@ -18,14 +19,15 @@ import (
 // then work in it with the cluster key, also a mount that has run since before the upgrade, and refuse a confined key.
 // A new mount with that key must see all that they write, which it does only if the nodes have recorded its volume.
 func volumesDuringUpgrade(t *testing.T, r release) {
-	c := startOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
+	c := scenario.StartOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, r.protocol)
-	old, key, confined := mount(t, c), filepath.Join(t.TempDir(), "ann.key"), ""
+	old, key, confined := scenario.Mount(t, c), filepath.Join(t.TempDir(), "ann.key"), ""
 	script := func(t *testing.T, text string) {
 		t.Helper()
-		sh(t, "export EGGS_SETTINGS=/dev/null EGGS_CLUSTER=%s EGGS_KEY_FILE=%s; oldbin=%s neweggs=%s/eggs key=%s\n"+
-			"oldeggs=$oldbin/eggs old=%s confined=%s; cd %s\n%s\n%s", strings.Join(c.Addrs(), ","), c.Key(), r.bin,
-			binaries, key, old, confined, t.TempDir(), linkAssertions, text)
+		scenario.Sh(t,
+			"export EGGS_SETTINGS=/dev/null EGGS_CLUSTER=%s EGGS_KEY_FILE=%s; oldbin=%s neweggs=%s/eggs key=%s\n"+
+				"oldeggs=$oldbin/eggs old=%s confined=%s; cd %s\n%s\n%s", strings.Join(c.Addrs(), ","), c.Key(), r.bin,
+			scenario.Binaries(), key, old, confined, t.TempDir(), linkAssertions, text)
 	}
 	for _, n := range c.Nodes() {
 		script(t, volumeIsRefused)
@@ -33,17 +35,17 @@ func volumesDuringUpgrade(t *testing.T, r release) {
 	}
 	waitProtocol(t, c, int(wire.MaxVersion))
 	wait.NoError(t, "all nodes have learnt the protocol", func() error {
-		_, err := c.EggsOf(t.Context(), binaries, "volume", "make", "/ann", "snapshot=1h", "stored=1GiB")
+		_, err := c.EggsOf(t.Context(), scenario.Binaries(), "volume", "make", "/ann", "snapshot=1h", "stored=1GiB")
 		return err
 	})
 	script(t, `$neweggs key make --role client --volume /ann ann -o $key`)
-	m, err := c.MountOf(binaries, "--key-file", key, "--dir-timeout", "0s")
+	m, err := c.MountOf(scenario.Binaries(), "--key-file", key, "--dir-timeout", "0s")
 	require.NoError(t, err)
 	confined = m.Dir
 
 	t.Run("write", func(t *testing.T) {
-		sh(t, filesOfAllSorts, old+"/ann/old")
-		sh(t, filesOfAllSorts, confined+"/new")
+		scenario.Sh(t, filesOfAllSorts, old+"/ann/old")
+		scenario.Sh(t, filesOfAllSorts, confined+"/new")
 		for _, dir := range []string{"/old", "/new"} {
 			if got, want := manifest(t, confined+dir), manifest(t, old+"/ann"+dir); got != want {
 				t.Errorf("in %s the confined key sees\n%s\nand the old mount\n%s", dir, got, want)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/jepsen/scenario"
 )
 
 // partBytes is what a mount writes at a time: more than is stored inline, and not a multiple of the page size.
@@ -97,7 +98,7 @@ func (w writerPair) replace(path string) {
 	for i, content := range copies {
 		require.NoError(w.t, os.WriteFile(fmt.Sprint(local, "/", i), []byte(content), 0o644))
 	}
-	sh(w.t, "cd %s; cp 0 %s & cp 1 %s; wait $!", local, w.mounts[0].Dir+path, w.mounts[1].Dir+path)
+	scenario.Sh(w.t, "cd %s; cp 0 %s & cp 1 %s; wait $!", local, w.mounts[0].Dir+path, w.mounts[1].Dir+path)
 	w.expectOneOf(path, copies...)
 }
 

@@ -1,32 +1,18 @@
 package jepsen
 
 import (
-	"fmt"
 	"os"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"eggsfs/internal/procs"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/scenario"
 )
-
-// waitFile waits until a file, such as a node's log, contains words.
-func waitFile(t *testing.T, path, words string) {
-	t.Helper()
-	wait.NoError(t, fmt.Sprintf("%s contains %q", path, words), func() error {
-		b, err := os.ReadFile(path)
-		require.NoError(t, err)
-		if !strings.Contains(string(b), words) {
-			return fmt.Errorf("it ends:\n%s", procs.LogTail(path))
-		}
-		return nil
-	})
-}
 
 // vanish removes a folder of a running node, which may create files in it meanwhile.
 func vanish(t *testing.T, folder string) {
@@ -39,21 +25,21 @@ func vanish(t *testing.T, folder string) {
 // acknowledged file is lost. An empty node replaces it.
 func TestStateVanishes(t *testing.T) {
 	t.Parallel()
-	c := startInMemory(t, 3)
-	l := library(t, c)
-	x := newLibraryLoad(t, l, "load", 16)
-	stop := x.start(t, l, 8)
-	x.progress(t, 300)
+	c := scenario.StartInMemory(t, 3)
+	l := scenario.Library(t, c)
+	x := scenario.NewLibraryLoad(t, l, "load", 16)
+	stop := x.Start(t, l, 8)
+	x.Progress(t, 300)
 	n := c.Node(2)
 	vanish(t, n.Data+"/state")
-	x.progress(t, 300)
+	x.Progress(t, 300)
 	begin := time.Now()
 	_ = n.Stop() // fails, since the state cannot be written or the node has already exited
 	t.Logf("SIGTERM ended the node in %s", time.Since(begin).Round(100*time.Millisecond))
 	if n.Running() {
 		t.Fatal("the node still runs after SIGTERM")
 	}
-	waitFile(t, n.Log(), "state store")
+	scenario.WaitFile(t, n.Log(), "state store")
 	st, err := os.Stat(n.Data + ".log")
 	require.NoError(t, err)
 	if st.Size() > 1<<20 {
@@ -64,20 +50,20 @@ func TestStateVanishes(t *testing.T) {
 		t.Error("a node without its state reports ready")
 	}
 	n.Kill()
-	waitFile(t, n.Log(), "eggsnode: ")
+	scenario.WaitFile(t, n.Log(), "eggsnode: ")
 	if tail := n.LogTail(); !strings.Contains(tail, "state") || strings.Contains(tail, "goroutine ") {
 		t.Errorf("a node without its state exits with:\n%s", tail)
 	}
 	stop()
-	if x.failed.Load() > 0 {
-		t.Fatalf("%d operations failed, though two nodes of three were healthy: %v", x.failed.Load(), *x.cause.Load())
+	if x.Failed.Load() > 0 {
+		t.Fatalf("%d operations failed, though two nodes of three were healthy: %v", x.Failed.Load(), *x.Cause.Load())
 	}
-	x.verify(t, l)
-	run(t, c, "node", "remove", "--lost", n.Addr)
+	x.Verify(t, l)
+	scenario.Run(t, c, "node", "remove", "--lost", n.Addr)
 	require.NoError(t, os.RemoveAll(n.Data))
-	startNode(t, n)
-	x.remove(t, c)
-	nothingIsLeft(t, c, mount(t, c))
+	scenario.StartNode(t, n)
+	x.Remove(t, c)
+	scenario.NothingIsLeft(t, c, scenario.Mount(t, c))
 }
 
 // TestFullToTheLastByte: other programs have filled the file system of one of three nodes, so that not even its log can
@@ -86,7 +72,10 @@ func TestFullToTheLastByte(t *testing.T) {
 	needs.Mount(t)
 	t.Parallel()
 	dir := t.TempDir()
-	c, err := cluster.New(cluster.Config{Bin: binaries, Dir: dir, Nodes: 3, Args: []string{"--reserve", "16MiB"}})
+	c, err := cluster.New(cluster.Config{
+		Bin: scenario.Binaries(), Dir: dir, Nodes: 3,
+		Args: []string{"--reserve", "16MiB"},
+	})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	n := c.Node(2)
@@ -94,22 +83,22 @@ func TestFullToTheLastByte(t *testing.T) {
 	require.NoError(t, syscall.Mount("none", n.Data, "tmpfs", 0, "size=256m"))
 	t.Cleanup(func() { _ = syscall.Unmount(n.Data, syscall.MNT_DETACH) })
 	require.NoError(t, c.Start(t.Context()))
-	mnt := mount(t, c)
+	mnt := scenario.Mount(t, c)
 	kept := newLargeFiles(2)
 	kept.write(t, mnt)
 	wait.Until(t, "the file system is full", func() bool { // the node may free some space meanwhile
-		return sh(t, `cd %s; dd if=/dev/zero bs=64k >>fill 2>/dev/null || true
+		return scenario.Sh(t, `cd %s; dd if=/dev/zero bs=64k >>fill 2>/dev/null || true
 			df --output=avail -B1 . | tail -1`, n.Data) == "0"
 	})
-	l := library(t, c)
-	x := newLibraryLoad(t, l, "load", 16)
-	stop := x.start(t, l, 8)
-	x.progress(t, 2000)
+	l := scenario.Library(t, c)
+	x := scenario.NewLibraryLoad(t, l, "load", 16)
+	stop := x.Start(t, l, 8)
+	x.Progress(t, 2000)
 	stop()
 	kept.compare(t, c, "with one node's disk full to the last byte")
 	require.NoError(t, os.WriteFile(mnt+"/more", kept.content(0), 0o644))
-	if x.failed.Load() > 0 {
-		t.Fatalf("%d operations failed, though two nodes of three were healthy: %v", x.failed.Load(), *x.cause.Load())
+	if x.Failed.Load() > 0 {
+		t.Fatalf("%d operations failed, though two nodes of three were healthy: %v", x.Failed.Load(), *x.Cause.Load())
 	}
 	if strings.Contains(n.LogTail(), "goroutine ") {
 		t.Fatalf("the full node crashed:\n%s", n.LogTail())
@@ -117,8 +106,8 @@ func TestFullToTheLastByte(t *testing.T) {
 	t.Logf("the full node runs: %v", n.Running())
 	require.NoError(t, os.Remove(n.Data+"/fill"))
 	require.NoError(t, c.Start(t.Context()))
-	x.verify(t, l)
+	x.Verify(t, l)
 	kept.compare(t, c, "with free space again")
-	x.remove(t, c)
-	nothingIsLeft(t, c, mnt)
+	x.Remove(t, c)
+	scenario.NothingIsLeft(t, c, mnt)
 }

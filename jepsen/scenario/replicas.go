@@ -1,4 +1,4 @@
-package jepsen
+package scenario
 
 import (
 	"encoding/json"
@@ -14,11 +14,11 @@ import (
 	"eggsfs/jepsen/cluster"
 )
 
-// replicasEqual compares the state hashes of all replicas of the first n groups at the same index (invariant 32). A
+// ReplicasEqual compares the state hashes of all replicas of the first n groups at the same index (invariant 32). A
 // follower applies an entry when it hears of the next one, and an idle leader sends nothing for up to 40 s. So
-// replicasEqual makes more entries, until all replicas were seen at the same one. Clients must leave the groups idle:
+// ReplicasEqual makes more entries, until all replicas were seen at the same one. Clients must leave the groups idle:
 // under load, samples of three nodes may never hit the same entry.
-func replicasEqual(t *testing.T, c *cluster.Cluster, l *client.Client, n eggs.GroupID) {
+func ReplicasEqual(t *testing.T, c *cluster.Cluster, l *client.Client, n eggs.GroupID) {
 	t.Helper()
 	pending := map[eggs.GroupID]map[uint64]map[int]string{} // by group, index and node
 	for g := range n {

@@ -1,4 +1,4 @@
-package jepsen
+package scenario
 
 import (
 	"context"
@@ -17,8 +17,8 @@ import (
 	"eggsfs/jepsen/cluster"
 )
 
-// library opens a client whose calls outlast a restart of the cluster, also on a busy machine.
-func library(t *testing.T, c *cluster.Cluster) *client.Client {
+// Library opens a client whose calls outlast a restart of the cluster, also on a busy machine.
+func Library(t *testing.T, c *cluster.Cluster) *client.Client {
 	t.Helper()
 	l, err := client.Open(t.Context(), client.Config{Addrs: c.Addrs(), KeyFile: c.Key(), Timeout: wait.Limit})
 	require.NoError(t, err)
@@ -26,8 +26,8 @@ func library(t *testing.T, c *cluster.Cluster) *client.Client {
 	return l
 }
 
-// put creates a small file whose content is its name.
-func put(ctx context.Context, l *client.Client, dir eggs.InodeID, name string) error {
+// Put creates a small file whose content is its name.
+func Put(ctx context.Context, l *client.Client, dir eggs.InodeID, name string) error {
 	w, err := l.Create(ctx, dir, name, client.CreateOptions{Mode: 0o644})
 	if err != nil {
 		return err
@@ -40,23 +40,23 @@ func put(ctx context.Context, l *client.Client, dir eggs.InodeID, name string) e
 	return err
 }
 
-// libraryLoad creates small files in many directories through the client library, and records the acknowledged ones.
-type libraryLoad struct {
+// LibraryLoad creates small files in many directories through the client library, and records the acknowledged ones.
+type LibraryLoad struct {
 	dirs    []eggs.InodeID
 	names   []string // their paths
 	mu      sync.Mutex
 	acked   map[eggs.InodeID][]string
 	begun   atomic.Int64 // numbers the files: one that is lost must not be replaced by a later one
 	made    atomic.Int64 // acknowledged files
-	worst   atomic.Int64 // longest call, ns
-	unknown atomic.Int64
-	failed  atomic.Int64
-	cause   atomic.Pointer[error]
+	Worst   atomic.Int64 // longest call, ns
+	Unknown atomic.Int64
+	Failed  atomic.Int64
+	Cause   atomic.Pointer[error]
 }
 
-func newLibraryLoad(t *testing.T, l *client.Client, name string, dirs int) *libraryLoad {
+func NewLibraryLoad(t *testing.T, l *client.Client, name string, dirs int) *LibraryLoad {
 	t.Helper()
-	x := &libraryLoad{acked: map[eggs.InodeID][]string{}}
+	x := &LibraryLoad{acked: map[eggs.InodeID][]string{}}
 	for i := range dirs {
 		name := fmt.Sprintf("%s%d", name, i)
 		a, err := l.Mkdir(context.Background(), eggs.Root, name, client.CreateOptions{Mode: 0o755})
@@ -67,19 +67,19 @@ func newLibraryLoad(t *testing.T, l *client.Client, name string, dirs int) *libr
 	return x
 }
 
-// remove removes the files of the load. There are thousands, which would take minutes through a mount.
-func (x *libraryLoad) remove(t *testing.T, c *cluster.Cluster) {
+// Remove removes the files of the load. There are thousands, which would take minutes through a mount.
+func (x *LibraryLoad) Remove(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	run(t, c, "policy", "set", "/", "snapshot=0") // first: a removed directory keeps the policy that it had
-	run(t, c, append([]string{"rm", "-r"}, x.names...)...)
+	Run(t, c, "policy", "set", "/", "snapshot=0") // first: a removed directory keeps the policy that it had
+	Run(t, c, append([]string{"rm", "-r"}, x.names...)...)
 }
 
-func (x *libraryLoad) write(ctx context.Context, l *client.Client, writer int) {
+func (x *LibraryLoad) write(ctx context.Context, l *client.Client, writer int) {
 	for i := 0; ctx.Err() == nil; i++ {
 		dir, name := x.dirs[(writer+i)%len(x.dirs)], fmt.Sprintf("w%d-%d", writer, x.begun.Add(1))
 		begin := time.Now()
-		err := put(context.Background(), l, dir, name)
-		x.worst.Store(max(x.worst.Load(), int64(time.Since(begin))))
+		err := Put(context.Background(), l, dir, name)
+		x.Worst.Store(max(x.Worst.Load(), int64(time.Since(begin))))
 		switch {
 		case err == nil:
 			x.mu.Lock()
@@ -87,23 +87,23 @@ func (x *libraryLoad) write(ctx context.Context, l *client.Client, writer int) {
 			x.mu.Unlock()
 			x.made.Add(1)
 		case errors.Is(err, eggs.Indeterminate):
-			x.unknown.Add(1)
+			x.Unknown.Add(1)
 		default:
-			x.failed.Add(1)
-			x.cause.Store(&err)
+			x.Failed.Add(1)
+			x.Cause.Store(&err)
 		}
 	}
 }
 
-// progress waits until the running load has made n more files.
-func (x *libraryLoad) progress(t *testing.T, n int64) {
+// Progress waits until the running load has made n more files.
+func (x *LibraryLoad) Progress(t *testing.T, n int64) {
 	t.Helper()
 	want := x.made.Load() + n
 	wait.Until(t, fmt.Sprintf("%d more acknowledged files", n), func() bool { return x.made.Load() >= want })
 }
 
-// start runs the load until the returned function is called or the test ends.
-func (x *libraryLoad) start(t *testing.T, l *client.Client, writers int) (stop func()) {
+// Start runs the load until the returned function is called or the test ends.
+func (x *LibraryLoad) Start(t *testing.T, l *client.Client, writers int) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for w := range writers {
@@ -114,8 +114,8 @@ func (x *libraryLoad) start(t *testing.T, l *client.Client, writers int) (stop f
 	return stop
 }
 
-// verify fails unless every acknowledged file is there with its content.
-func (x *libraryLoad) verify(t *testing.T, l *client.Client) (files int) {
+// Verify fails unless every acknowledged file is there with its content.
+func (x *LibraryLoad) Verify(t *testing.T, l *client.Client) (files int) {
 	t.Helper()
 	ctx := context.Background()
 	for dir, names := range x.acked {

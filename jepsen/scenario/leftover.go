@@ -1,4 +1,4 @@
-package jepsen
+package scenario
 
 import (
 	"encoding/json"
@@ -12,17 +12,8 @@ import (
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
-	"eggsfs/jepsen/ondisk"
 	"eggsfs/wire"
 )
-
-// blocksBelow returns the blocks below a folder.
-func blocksBelow(t *testing.T, folder string) []ondisk.Block {
-	t.Helper()
-	blocks, err := ondisk.Dir{Path: folder}.Blocks()
-	require.NoError(t, err)
-	return blocks
-}
 
 // transientFile is a line of `eggs transient-files`.
 type transientFile struct {
@@ -46,29 +37,29 @@ func expireScratchFiles(t *testing.T, c *cluster.Cluster, files []transientFile)
 		id := eggs.InodeID(number)
 		scrap := &wire.Scrap{File: number, Cookie: key.Cookie(id)}
 		// This fails if the repairer is alive and has finished meanwhile.
-		_, err = library(t, c).Shard(t.Context(), id.Shard(), &wire.Verb{Verb: &wire.Verb_Scrap{Scrap: scrap}})
+		_, err = Library(t, c).Shard(t.Context(), id.Shard(), &wire.Verb{Verb: &wire.Verb_Scrap{Scrap: scrap}})
 		t.Logf("expiring the scratch file %v: %v", id, err)
 	}
 }
 
-// nothingIsLeft checks that when everything is removed and collected, there is no inode but the root, no file
+// NothingIsLeft checks that when everything is removed and collected, there is no inode but the root, no file
 // without a name, and no block.
-func nothingIsLeft(t *testing.T, c *cluster.Cluster, mnt string) {
+func NothingIsLeft(t *testing.T, c *cluster.Cluster, mnt string) {
 	t.Helper()
 	begin := time.Now()
-	run(t, c, "policy", "set", "/", "snapshot=0")
+	Run(t, c, "policy", "set", "/", "snapshot=0")
 	// In parallel across directories: the kernel serializes removals within one directory.
-	sh(t, `cd %s; find . -type f -print0 | shuf -z | xargs -0 -r -P 16 -n 64 rm -f
+	Sh(t, `cd %s; find . -type f -print0 | shuf -z | xargs -0 -r -P 16 -n 64 rm -f
 		rm -rf ./* ./.[!.]* 2>/dev/null; left=$(ls -A .); test -z "$left"`, mnt)
 	removed := time.Now()
 	deadline := time.Now().Add(7 * time.Minute) // `make long SUITE=e2e` leaves whole trees to collect
 	for {
 		_, gcErr := c.Eggs(t.Context(), "gc") // fails while gossip has not announced the disks of a restarted node
 		var left []transientFile
-		require.NoError(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "transient-files")), &left))
+		require.NoError(t, json.Unmarshal([]byte(Run(t, c, "-o", "json", "transient-files")), &left))
 		blocks := 0
 		for _, n := range c.Nodes() {
-			blocks += len(blocksBelow(t, n.Data+"/blocks"))
+			blocks += len(BlocksBelow(t, n.Data+"/blocks"))
 		}
 		inShards := errors.New("not counted")
 		if gcErr == nil && len(left) == 0 && blocks == 0 { // a node's collector may still be at the last directories
@@ -84,7 +75,7 @@ func nothingIsLeft(t *testing.T, c *cluster.Cluster, mnt string) {
 		expireScratchFiles(t, c, left)
 		time.Sleep(time.Second)
 	}
-	run(t, c, "check")
+	Run(t, c, "check")
 	t.Logf("nothing is left: removed in %s, collected in %s", removed.Sub(begin).Round(time.Millisecond),
 		time.Since(removed).Round(time.Millisecond))
 }
