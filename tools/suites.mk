@@ -23,7 +23,7 @@ jepsen sim bench long:
 	  [ "$(SUITE)" = list ]; fi
 
 upgrade: needs ## upgrade a cluster from each release while clients work; FROM=last or FROM=0.2 chooses one, PART=features one part (5 to 10 minutes each, as root)
-	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen -run 'UpgradeFromRelease/^$(PART)' -count=1 -v -timeout 7200s
+	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen/scenario/upgrade -run 'UpgradeFromRelease/^$(PART)' -count=1 -v -timeout 7200s
 
 KUBE_TOOLS ?= $(BIN)/kubernetes
 KUBE_FLAGS  = -tools $(abspath $(KUBE_TOOLS)) -programs $(abspath $(BIN))/static

@@ -6,7 +6,7 @@ unset GOGC
 export GODEBUG=madvdontneed=0${GODEBUG:+,$GODEBUG}
 
 case $PWD in
-*/jepsen | */blackbox) ;; # the real programs choose their own rate
+*/jepsen | */jepsen/scenario/* | */blackbox) ;; # the real programs choose their own rate
 *) export GOGC=400 GOMEMLIMIT=3GiB ;;
 esac
 

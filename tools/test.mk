@@ -104,7 +104,7 @@ check-csi:
 
 check-upgrade: export EGGS_UPGRADE_FROM = last
 check-upgrade:
-	@$(call gate,upgrade,-tags upgrade -run UpgradeFromRelease ./jepsen)
+	@$(call gate,upgrade,-tags upgrade -run UpgradeFromRelease ./jepsen/scenario/upgrade)
 
 check-faults: jepsen-short
 	+@$(SUBMAKE) -o build jepsen-networks-short

@@ -1,4 +1,4 @@
-package jepsen
+package upgrade
 
 import (
 	"os"
@@ -18,7 +18,7 @@ import (
 func TestReleasedProgram(t *testing.T) {
 	needs.Mount(t)
 	t.Parallel()
-	program := buildProgram(t, "..")
+	program := buildProgram(t, "../../..")
 	c := scenario.Start(t, 1, "--reserve", "1 MiB")
 	if out := runProgram(t, c, program, "new library"); out != "done" {
 		t.Errorf("the program printed %q, want %q", out, "done")

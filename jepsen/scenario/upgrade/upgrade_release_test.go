@@ -1,6 +1,6 @@
 //go:build upgrade
 
-package jepsen
+package upgrade
 
 import (
 	"encoding/json"
@@ -90,16 +90,16 @@ func TestUpgradeFromRelease(t *testing.T) {
 // buildReleases builds the release that releases.Find returns for name, or all for "".
 func buildReleases(t *testing.T, name string) (built []release) {
 	t.Helper()
-	chosen, err := releases.All("..")
+	chosen, err := releases.All("../../..")
 	require.NoError(t, err)
 	if name != "" {
-		r, err := releases.Find("..", name)
+		r, err := releases.Find("../../..", name)
 		require.NoError(t, err)
 		chosen = []releases.Release{r}
 	}
 	for _, r := range chosen {
 		source := t.TempDir()
-		bin, err := r.Build(t.Context(), "..", source)
+		bin, err := r.Build(t.Context(), "../../..", source)
 		require.NoError(t, err)
 		built = append(built, release{number: r.Number, protocol: r.Protocol, source: source, bin: bin})
 	}
@@ -124,7 +124,7 @@ const busyPause, quietPause = 20 * time.Millisecond, 500 * time.Millisecond
 
 func upgradeFrom(t *testing.T, r release) {
 	old := r.bin
-	oldProgram, newProgram := buildProgram(t, r.source), buildProgram(t, "..")
+	oldProgram, newProgram := buildProgram(t, r.source), buildProgram(t, "../../..")
 	c := scenario.StartOf(t, old, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, r.protocol)
 	l := scenario.StartMountLoad(t, c, busyPause)

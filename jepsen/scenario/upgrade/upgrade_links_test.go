@@ -1,6 +1,6 @@
 //go:build upgrade
 
-package jepsen
+package upgrade
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package jepsen
+package upgrade
 
 import (
 	"encoding/json"

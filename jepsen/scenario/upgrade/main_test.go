@@ -1,0 +1,9 @@
+package upgrade
+
+import (
+	"testing"
+
+	"eggsfs/jepsen/scenario"
+)
+
+func TestMain(m *testing.M) { scenario.Main(m, "../../../cmd") }
