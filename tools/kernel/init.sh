@@ -45,7 +45,7 @@ start_nfs_daemons() {
 run() {
   if [ "${1#TestNFS}" != "$1" ]; then
     start_nfs_daemons
-    EGGS_TEST_NFS=1 /programs/jepsen.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
+    EGGS_TEST_NFS=1 /programs/nfs.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
   elif [ "$1" = TestMainJob ] || [ "$1" = TestKeylessRights ]; then
     TMPDIR=/var/tmp /programs/jepsen.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
   else

@@ -14,16 +14,21 @@ chmod 755 "$root"
 [ -n "${RESUME:-}" ] || rm -f "$out/passed" "$out/console.log"
 touch "$out/passed"
 
-real='^Test(MainJob|KeylessRights|NFS)' # these are of package jepsen, and run the real programs
-list() { [ ! -e "$programs/$1" ] || EGGS_TEST_BIN=$programs "$programs/$1" -test.list "$2"; }
-chosen=$({ list fuse.test '^Test' && list jepsen.test "$real"; } | grep -E "$pattern") ||
+# The tests to run, by test binary. Those of the scenarios run the real programs.
+declare -A tests=([fuse]=^Test [jepsen]='^Test(MainJob|KeylessRights)' [nfs]=^TestNFS)
+list() { [ ! -e "$programs/$1.test" ] || EGGS_TEST_BIN=$programs "$programs/$1.test" -test.list "${tests[$1]}"; }
+binaries=(fuse jepsen nfs)
+chosen=$(for binary in "${binaries[@]}"; do list "$binary" || exit; done | grep -E "$pattern") ||
   { echo "kernel test: no test matches $pattern" >&2; exit 1; }
 remaining() { grep -vxFf "$out/passed" <<<"$chosen"; }
 remaining >"$root/tests" || exit 0
 echo "$*" >"$root/flags"
 
-if grep -qvE "$real" "$root/tests"; then cp "$programs/fuse.test" "$root/programs"; fi
-if grep -qE "$real" "$root/tests"; then cp "$programs"/{jepsen.test,eggs,eggsnode,eggsfuse} "$root/programs"; fi
+for binary in "${binaries[@]}"; do
+  grep -qxFf <(list "$binary") "$root/tests" || continue
+  cp "$programs/$binary.test" "$root/programs"
+  [ "$binary" = fuse ] || cp "$programs"/{eggs,eggsnode,eggsfuse} "$root/programs"
+done
 cp -r "$kernel"/{busybox,etc,modules,nfs} "$root"
 cp "$(dirname "$0")/init.sh" "$root/init"
 # The guest runs this machine's shell and tools, from a read-only /usr.

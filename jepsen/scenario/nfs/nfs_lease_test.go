@@ -1,6 +1,6 @@
 //go:build nfs
 
-package jepsen
+package nfs
 
 import (
 	"fmt"

@@ -1,0 +1,11 @@
+//go:build nfs
+
+package nfs
+
+import (
+	"testing"
+
+	"eggsfs/jepsen/scenario"
+)
+
+func TestMain(m *testing.M) { scenario.Main(m, "../../../cmd") }
