@@ -186,7 +186,7 @@ sim-shared-mutants: #- plant known bugs in recall, replay and fencing, and check
 
 sim-accidents: #- a user undoes accidents in a home where vim, git, make and SQLite are busy, for RUNS (200) seeds; SEED=n repeats one (6 minutes, as root)
 	@tools/needs.sh fusermount3 setpriv vim sqlite3 git rsync gcc
-	@$(call seeds,200) ./jepsen -run '^TestAccidents$$'
+	@$(call seeds,200) ./jepsen/scenario/users -run '^TestAccidents$$'
 
 sim-mounts-mutants: #- plant known bugs in close, rename, write conflicts, locks and eviction, and check that the suite mounts finds each (2 minutes)
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/mounts -run TestMutants -count=1 -timeout 7200s -v

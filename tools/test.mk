@@ -128,7 +128,7 @@ $(DEBIAN_KERNEL)/vmlinuz: tools/kernel/fetch.sh
 # The tests whose subject differs most between kernels.
 KERNEL_SAMPLE := ^Test(DirectIONeedsMappings|RingKeepsPositions|UnlockAwaitsQueuedWriteback|FailedLookupKeepsMounts|BoundFile|ShutdownWritesBack|ReadFromCache|Mmap|KeylessRights)
 check-kernel: build $(DEBIAN_KERNEL)/vmlinuz
-	@$(GO) test -vet=off -c -o $(BIN)/kernel/ ./fuse ./jepsen
+	@$(GO) test -vet=off -c -o $(BIN)/kernel/ ./fuse ./jepsen/scenario/users
 	@cp $(addprefix $(BIN)/,eggs eggsnode eggsfuse) $(BIN)/kernel/
 	@tools/kernel/run.sh $(DEBIAN_KERNEL) $(BIN)/kernel $(RESULTS)/kernel '$(KERNEL_SAMPLE)'
 
@@ -136,7 +136,7 @@ kernel-test: $(if $(KERNEL),,$(DEBIAN_KERNEL)/vmlinuz) ## test mounts under qemu
 	@tools/needs.sh qemu-system-x86_64 fusermount3 mkfs.xfs setfacl setfattr /usr/bin/python3
 	@$(if $(KERNEL),tools/kernel/fetch.sh $(BIN)/kernel/given '$(KERNEL)')
 	@$(GO) build -o $(BIN)/kernel/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
-	@$(GO) test -vet=off -tags nfs -c -o $(BIN)/kernel/ ./fuse ./jepsen ./jepsen/scenario/nfs
+	@$(GO) test -vet=off -tags nfs -c -o $(BIN)/kernel/ ./fuse ./jepsen $(addprefix ./jepsen/scenario/,users nfs)
 	@tools/kernel/run.sh $(if $(KERNEL),$(BIN)/kernel/given,$(DEBIAN_KERNEL)) $(BIN)/kernel run/kernel '$(value PART)' \
 	  -sharing-steps=100
 

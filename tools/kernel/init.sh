@@ -46,8 +46,10 @@ run() {
   if [ "${1#TestNFS}" != "$1" ]; then
     start_nfs_daemons
     EGGS_TEST_NFS=1 /programs/nfs.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
-  elif [ "$1" = TestMainJob ] || [ "$1" = TestKeylessRights ]; then
+  elif [ "$1" = TestMainJob ]; then
     TMPDIR=/var/tmp /programs/jepsen.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
+  elif [ "$1" = TestKeylessRights ]; then
+    TMPDIR=/var/tmp /programs/users.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
   else
     # A child closes the files of the mount during execve(2). While its parent waits for that, it keeps a processor and
     # holds up a garbage collection, and with it the mount.

@@ -41,7 +41,7 @@ var mainTests = []string{
 	"internal/testing/whole.TestModel",
 	"internal/testing/whole.TestWhole",
 	"internal/testing/whole.TestYears",
-	"jepsen.TestAccidents",
+	"jepsen/scenario/users.TestAccidents",
 }
 
 const mainShare = 0.8

@@ -1,4 +1,4 @@
-package jepsen
+package users
 
 import (
 	"encoding/json"
@@ -84,7 +84,7 @@ func usersGuide(l scenario.Login) {
 		prefix += "export EGGS_CLUSTER=" + l.Cluster.Node(0).Addr + "; "
 		effects["eggs status"] = [2]string{"", `(?s)healthy.*lost on the mounts.*out.dat`}
 	}
-	page, err := os.ReadFile("../docs/guide/using.md")
+	page, err := os.ReadFile("../../../docs/guide/using.md")
 	require.NoError(l.T, err)
 	for _, m := range regexp.MustCompile(`(?m)^    (\S.*?) *(#.*)?$`).FindAllStringSubmatch(string(page), -1) {
 		effect, known := effects[m[1]]
