@@ -230,24 +230,24 @@ bench-disks: $(if $(EGGS_TEST_BIN),,build-main) #- measure the disk time of writ
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --disks --bin $(or $(EGGS_TEST_BIN),$(BIN)) --json $(BIN)/bench.json
 
 bench-grow: #- check that disks fill evenly (FILL_MIB=20480), and measure repair MB/s (under half an hour)
-	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Repair)' -count=1 -v -timeout 7200s
+	$(GO) test -tags grow ./jepsen/scenario/growth -run 'TestMeasure(Fill|Repair)' -count=1 -v -timeout 7200s
 
 bench-raft: #- measure the processor time and memory of three nodes' Raft groups, idle and under load (a minute)
 	$(GO) test ./internal/raft/raftgroup -run '^$$' -bench 'IdleCost|LoadCost' -benchtime 15x
 
 bench-leases: #- check that none of HOLDERS (1000) clients with a lease on one directory misses a change (2 minutes)
-	$(GO) test -tags grow ./jepsen -run TestMeasureHolders -count=1 -v -timeout 600s
+	$(GO) test -tags grow ./jepsen/scenario/growth -run TestMeasureHolders -count=1 -v -timeout 600s
 
 bench-snapshot-trees: #- check the results and the peak memory of snapshot diff and restore of FILES (1000000) small files (about 8 minutes, as root)
 	@tools/needs.sh /usr/bin/time
-	$(GO) test -tags grow ./jepsen -run TestMeasureSnapshotTrees -count=1 -v -timeout 3600s
+	$(GO) test -tags grow ./jepsen/scenario/growth -run TestMeasureSnapshotTrees -count=1 -v -timeout 3600s
 
 bench-budget: #- check the result and the peak memory of a budget's pass over 100,000 and 1,000,000 old versions (3 minutes, as root)
-	$(GO) test -tags grow ./jepsen -run TestMeasureBudget -count=1 -v -timeout 3600s
+	$(GO) test -tags grow ./jepsen/scenario/growth -run TestMeasureBudget -count=1 -v -timeout 3600s
 
 bench-mirror: #- check the result and the peak memory of a mirror's first round, for LARGE (8) files of LARGE_MIB (128) and SMALL (2000) of 110 KB (2 minutes, as root)
 	@tools/needs.sh fusermount3 /usr/bin/time
-	$(GO) test -tags grow ./jepsen -run TestMeasureMirror -count=1 -v -timeout 3600s
+	$(GO) test -tags grow ./jepsen/scenario/growth -run TestMeasureMirror -count=1 -v -timeout 3600s
 
 bench-small-blocks: #- put BLOCKS (1000000) blocks of 4 KiB on one disk: files, memory, start time, space after erasing (8 GiB in TMPDIR)
 	SEGMENT_BLOCKS=$(or $(BLOCKS),1000000) $(GO) test ./internal/blockstore/segment -run TestScale -count=1 -v -timeout 3600s
@@ -286,11 +286,11 @@ long-programs-sharing: build #- SQLite, filelock, git, tail and others share fil
 	    --mounts $$mounts --write-behind=$$behind --out run/programs $(JEPSEN) || exit 1; done; done
 
 long-grow: build long-scale #- the suite scale, and long tests of growing, shrinking, repair and a million files (about an hour, as root)
-	$(GO) test -tags grow ./jepsen -run 'Grow|Repair' -count=1 -v -timeout 3600s
+	$(GO) test -tags grow -p 1 ./jepsen ./jepsen/scenario/growth -run 'Grow|Repair' -count=1 -v -timeout 3600s
 	$(GO) test -tags grow ./internal/maintenance/fsck -run Million -count=1 -v -timeout 3600s
 
 long-many-files: needs #- commands among 100 million generated files, and 20 million on three replicas (under an hour, 20 GB in TMPDIR, as root)
-	$(GO) test -tags grow ./jepsen -run ManyFiles -count=1 -v -timeout 7200s
+	$(GO) test -tags grow ./jepsen/scenario/growth -run ManyFiles -count=1 -v -timeout 7200s
 
 long-scale: #- count the work of large clusters and shards, with made-up disks, nodes and clients (half an hour, 15 GB in TMPDIR)
 	$(GO) test -tags grow -p 1 -run '^TestScale.' -count=1 -v -timeout 3600s ./gossip \

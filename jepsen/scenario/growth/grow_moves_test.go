@@ -1,6 +1,6 @@
 //go:build grow
 
-package jepsen
+package growth
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package jepsen
+package growth
 
 import (
 	"fmt"
@@ -56,7 +56,7 @@ func linesOf(lines string) (all []string) {
 }
 
 func TestCommandsHaveCostClasses(t *testing.T) {
-	reference, err := os.ReadFile("../docs/reference.md")
+	reference, err := os.ReadFile("../../../docs/reference.md")
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(reference), "\n## eggs\n")
 	section, _, _ = strings.Cut(section, "\n## ")
