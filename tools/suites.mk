@@ -286,7 +286,7 @@ long-programs-sharing: build #- SQLite, filelock, git, tail and others share fil
 	    --mounts $$mounts --write-behind=$$behind --out run/programs $(JEPSEN) || exit 1; done; done
 
 long-grow: build long-scale #- the suite scale, and long tests of growing, shrinking, repair and a million files (about an hour, as root)
-	$(GO) test -tags grow -p 1 ./jepsen ./jepsen/scenario/growth -run 'Grow|Repair' -count=1 -v -timeout 3600s
+	$(GO) test -tags grow -p 1 $(addprefix ./jepsen/scenario/,growth recovery) -run 'Grow|Repair' -count=1 -v -timeout 3600s
 	$(GO) test -tags grow ./internal/maintenance/fsck -run Million -count=1 -v -timeout 3600s
 
 long-many-files: needs #- commands among 100 million generated files, and 20 million on three replicas (under an hour, 20 GB in TMPDIR, as root)

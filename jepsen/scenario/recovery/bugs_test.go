@@ -1,4 +1,4 @@
-package jepsen
+package recovery
 
 import (
 	"context"
@@ -28,7 +28,7 @@ import (
 
 // buildWithPanics returns a folder of programs whose eggsnode has mutants.Panics.
 func buildWithPanics(t *testing.T) string {
-	top, err := filepath.Abs("..")
+	top, err := filepath.Abs("../../..")
 	require.NoError(t, err)
 	overlay, err := patch.Overlay(top, t.TempDir(), []patch.Patch{mutants.Panics})
 	require.NoError(t, err)

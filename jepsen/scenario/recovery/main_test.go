@@ -1,0 +1,9 @@
+package recovery
+
+import (
+	"testing"
+
+	"eggsfs/jepsen/scenario"
+)
+
+func TestMain(m *testing.M) { scenario.Main(m, "../../../cmd") }
