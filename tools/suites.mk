@@ -263,7 +263,7 @@ long-mount-confined: needs #- run the tests of the mount with a key that is conf
 	EGGS_TEST_VOLUME=1 $(GO) test ./fuse -count=1 -timeout=1800s
 
 long-e2e: needs #- copy whole trees in, kill nodes, compare byte by byte, remove, look for leftovers (minutes)
-	$(GO) test -tags e2e ./jepsen -run 'FullTrees' -count=1 -timeout=3600s -v
+	$(GO) test -tags e2e ./jepsen/scenario/basics -run 'FullTrees' -count=1 -timeout=3600s -v
 
 long-programs: needs #- git, SQLite, editors, numpy and others change files on a mount, in place (2 minutes, as root)
 	@tools/needs.sh git sqlite3 vim emacs nano expect gcc rsync scp gfortran /usr/lib/openssh/sftp-server

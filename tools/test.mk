@@ -136,7 +136,7 @@ kernel-test: $(if $(KERNEL),,$(DEBIAN_KERNEL)/vmlinuz) ## test mounts under qemu
 	@tools/needs.sh qemu-system-x86_64 fusermount3 mkfs.xfs setfacl setfattr /usr/bin/python3
 	@$(if $(KERNEL),tools/kernel/fetch.sh $(BIN)/kernel/given '$(KERNEL)')
 	@$(GO) build -o $(BIN)/kernel/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
-	@$(GO) test -vet=off -tags nfs -c -o $(BIN)/kernel/ ./fuse ./jepsen $(addprefix ./jepsen/scenario/,users nfs)
+	@$(GO) test -vet=off -tags nfs -c -o $(BIN)/kernel/ ./fuse $(addprefix ./jepsen/scenario/,basics users nfs)
 	@tools/kernel/run.sh $(if $(KERNEL),$(BIN)/kernel/given,$(DEBIAN_KERNEL)) $(BIN)/kernel run/kernel '$(value PART)' \
 	  -sharing-steps=100
 

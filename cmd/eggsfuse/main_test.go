@@ -206,7 +206,7 @@ func TestBackground(t *testing.T) {
 }
 
 // A mount of a past time does not show what is there now, and refuses changes. This test's file system begins with its
-// mount, so it has no past to show; jepsen's TestSnapshots tests that.
+// mount, so it has no past to show; TestSnapshots in jepsen/scenario/basics tests that.
 func TestSnapshotMount(t *testing.T) {
 	needs.Mount(t)
 	dir := t.TempDir()

@@ -47,7 +47,7 @@ run() {
     start_nfs_daemons
     EGGS_TEST_NFS=1 /programs/nfs.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
   elif [ "$1" = TestMainJob ]; then
-    TMPDIR=/var/tmp /programs/jepsen.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
+    TMPDIR=/var/tmp /programs/basics.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
   elif [ "$1" = TestKeylessRights ]; then
     TMPDIR=/var/tmp /programs/users.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
   else

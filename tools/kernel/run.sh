@@ -15,9 +15,9 @@ chmod 755 "$root"
 touch "$out/passed"
 
 # The tests to run, by test binary. Those of the scenarios run the real programs.
-declare -A tests=([fuse]=^Test [jepsen]=^TestMainJob [users]=^TestKeylessRights [nfs]=^TestNFS)
+declare -A tests=([fuse]=^Test [basics]=^TestMainJob [users]=^TestKeylessRights [nfs]=^TestNFS)
 list() { [ ! -e "$programs/$1.test" ] || EGGS_TEST_BIN=$programs "$programs/$1.test" -test.list "${tests[$1]}"; }
-binaries=(fuse users jepsen nfs)
+binaries=(fuse users basics nfs)
 chosen=$(for binary in "${binaries[@]}"; do list "$binary" || exit; done | grep -E "$pattern") ||
   { echo "kernel test: no test matches $pattern" >&2; exit 1; }
 remaining() { grep -vxFf "$out/passed" <<<"$chosen"; }

@@ -1,6 +1,6 @@
 //go:build e2e
 
-package jepsen
+package basics
 
 import (
 	"fmt"

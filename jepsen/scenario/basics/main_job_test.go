@@ -1,4 +1,4 @@
-package jepsen
+package basics
 
 import (
 	"crypto/sha256"
@@ -25,7 +25,7 @@ import (
 // TestMainJob: three real nodes store a tree, and return it after one of them is killed. It is the one test of the real
 // programs in make test, so it needs neither root nor another program.
 func TestMainJob(t *testing.T) {
-	programs.DependOn(t, "../cmd")
+	programs.DependOn(t, "../../../cmd")
 	source := filepath.Join(t.TempDir(), "tree")
 	require.NoError(t, os.CopyFS(source, sampleTree()))
 	compare := func(t *testing.T, copied string) {

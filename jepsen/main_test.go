@@ -1,9 +1,0 @@
-package jepsen
-
-import (
-	"testing"
-
-	"eggsfs/jepsen/scenario"
-)
-
-func TestMain(m *testing.M) { scenario.Main(m, "../cmd") }

@@ -1,0 +1,9 @@
+package basics
+
+import (
+	"testing"
+
+	"eggsfs/jepsen/scenario"
+)
+
+func TestMain(m *testing.M) { scenario.Main(m, "../../../cmd") }
