@@ -36,7 +36,7 @@ func disksDuringUpgrade(t *testing.T, r release) {
 	path, replug := unplug("is retired permanently")
 	replug()
 	for _, n := range c.Nodes() {
-		require.NoError(t, n.Stop())
+		stopNode(t, c, n)
 		n.Bin = scenario.Binaries()
 		scenario.StartNode(t, n)
 	}

@@ -35,7 +35,7 @@ func rollBackWithHold(t *testing.T, r release) {
 	scenario.Sh(t, commands, scenario.Binaries(), strings.Join(c.Addrs(), ","), c.Key(), t.TempDir())
 	scenario.WaitOutput(t, c, "the upgrade can be rolled back", "status")
 	for _, n := range c.Nodes() {
-		require.NoError(t, n.Stop())
+		stopNode(t, c, n)
 		n.Bin = r.bin
 		scenario.StartNode(t, n)
 		scenario.WaitHealthy(t, c)

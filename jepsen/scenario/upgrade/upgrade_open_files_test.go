@@ -60,7 +60,7 @@ func (o *openFiles) write() {
 func (o *openFiles) finish() {
 	o.write()
 	scenario.WaitHealthy(o.t, o.c)
-	require.NoError(o.t, o.c.Node(0).Stop())
+	stopNode(o.t, o.c, o.c.Node(0))
 	for _, f := range o.files {
 		require.NoError(o.t, f.Close())
 		for _, mount := range []string{o.now, o.old} {

@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/releases"
 	"eggsfs/jepsen/scenario"
@@ -106,10 +108,27 @@ func buildReleases(t *testing.T, name string) (built []release) {
 	return built
 }
 
+// stopNode stops a node as the upgrade guide says: once the new eggs allows it, unless there are fewer than three.
+func stopNode(t *testing.T, c *cluster.Cluster, n *cluster.Node) {
+	t.Helper()
+	if len(c.Nodes()) >= 3 {
+		wait.NoError(t, "it is ok to stop "+n.Name(), func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), wait.Limit)
+			defer cancel()
+			_, err := c.EggsOf(ctx, scenario.Binaries(), "node", "ok-to-stop", n.Addr)
+			if err != nil {
+				time.Sleep(scenario.PollPause)
+			}
+			return err
+		})
+	}
+	require.NoError(t, n.Stop())
+}
+
 // upgradeNode restarts a node with the binary of this checkout, and waits until the cluster is healthy.
 func upgradeNode(t *testing.T, c *cluster.Cluster, n *cluster.Node, whileStopped ...func()) {
 	t.Helper()
-	require.NoError(t, n.Stop())
+	stopNode(t, c, n)
 	for _, work := range whileStopped {
 		work()
 	}
