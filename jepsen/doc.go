@@ -1,8 +1,19 @@
 // Package jepsen tests the real binaries from outside. It starts nodes and mounts, injects faults, and checks that
-// EggsFS still does what it promises. It uses the binaries and the client library, and no other product code.
+// EggsFS still does what it promises. The fault harness uses the binaries and the client library, and no other product
+// code.
 //
-// Each test in this directory injects one kind of fault. The fault harness injects many at the same time, while clients
-// record their operations. The command eggsjepsen runs it. It consists of these packages:
+// A scenario is a test with one story, or one kind of fault. Package scenario has their helpers, and below it is a
+// package for each subject:
+//
+//	basics      trees, quotas, snapshots, eggs dev, and the check of an existing cluster
+//	users       users without a key, and their accidents
+//	recovery    killed nodes, lost and full disks, wrong clocks, bad input, bugs, and backups
+//	growth      clusters that grow and shrink, and the costs of many files, versions and clients
+//	upgrade     upgrades to the next protocol, and from each release
+//	nfs         exports through the kernel's NFS server
+//
+// The fault harness injects many faults at the same time, while clients record their operations. The command eggsjepsen
+// runs it. It consists of these packages:
 //
 //	cluster     nodes, mounts, an S3 gateway and the eggs command, as processes
 //	netns       a network for the nodes, with partitions and limited, slow or lossy links
