@@ -18,6 +18,7 @@ import (
 // Start starts a cluster of n nodes that ends with the test.
 func Start(t *testing.T, n int, args ...string) *cluster.Cluster {
 	t.Helper()
+	needs.Mount(t) // before the binaries are built
 	return StartOf(t, Binaries(), n, args...)
 }
 
