@@ -272,7 +272,11 @@ func (h *Host) Close() error {
 	}
 	all.Wait()
 	h.wg.Wait()
-	if err := h.store.close(); err != nil {
+	closeStore := h.store.close
+	if slices.ContainsFunc(h.Groups(), (*Group).Hangs) {
+		closeStore = h.store.abandon
+	}
+	if err := closeStore(); err != nil {
 		return &eggs.Error{Op: "raftgroup.Close", Name: h.cfg.Dir, Kind: eggs.IO, Err: err}
 	}
 	return nil

@@ -66,6 +66,10 @@ func openStore(c *Config) (*store, error) {
 
 func (s *store) close() error { return errors.Join(s.state.Close(), s.log.Close()) }
 
+// abandon is close for a state that a hung entry still reads, for which Pebble's Close would panic. The process has to
+// end before the directory can be opened again.
+func (s *store) abandon() error { return errors.Join(s.state.Flush(), s.log.Close()) }
+
 // replica is one group's part of the store.
 type replica struct {
 	log     *raftlog.Group
