@@ -2168,7 +2168,8 @@ type GroupStatus struct {
 	Applied       uint64                 `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"`
 	Voters        []uint64               `protobuf:"fixed64,7,rep,packed,name=voters,proto3" json:"voters,omitempty"`
 	Learners      []uint64               `protobuf:"fixed64,8,rep,packed,name=learners,proto3" json:"learners,omitempty"`
-	Changed       uint64                 `protobuf:"varint,9,opt,name=changed,proto3" json:"changed,omitempty"` // the last entry that changed this replica's state; applied also counts other entries
+	Changed       uint64                 `protobuf:"varint,9,opt,name=changed,proto3" json:"changed,omitempty"`                       // the last entry that changed this replica's state; applied also counts other entries
+	StoppedAt     uint64                 `protobuf:"varint,10,opt,name=stopped_at,json=stoppedAt,proto3" json:"stopped_at,omitempty"` // the entry at which a bug has stopped it, if any; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2262,6 +2263,13 @@ func (x *GroupStatus) GetLearners() []uint64 {
 func (x *GroupStatus) GetChanged() uint64 {
 	if x != nil {
 		return x.Changed
+	}
+	return 0
+}
+
+func (x *GroupStatus) GetStoppedAt() uint64 {
+	if x != nil {
+		return x.StoppedAt
 	}
 	return 0
 }
@@ -4720,7 +4728,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\aclients\x18\b \x01(\rR\aclients\"G\n" +
 	"\tDurations\x12\"\n" +
 	"\fmicroseconds\x18\x01 \x01(\x04R\fmicroseconds\x12\x16\n" +
-	"\x06counts\x18\x02 \x03(\x04R\x06counts\"\xeb\x01\n" +
+	"\x06counts\x18\x02 \x03(\x04R\x06counts\"\x8a\x02\n" +
 	"\vGroupStatus\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -4730,7 +4738,10 @@ const file_wire_node_proto_rawDesc = "" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x16\n" +
 	"\x06voters\x18\a \x03(\x06R\x06voters\x12\x1a\n" +
 	"\blearners\x18\b \x03(\x06R\blearners\x12\x18\n" +
-	"\achanged\x18\t \x01(\x04R\achanged\"\xef\x04\n" +
+	"\achanged\x18\t \x01(\x04R\achanged\x12\x1d\n" +
+	"\n" +
+	"stopped_at\x18\n" +
+	" \x01(\x04R\tstoppedAt\"\xef\x04\n" +
 	"\n" +
 	"DiskStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +

@@ -2039,6 +2039,11 @@ func (m *GroupStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.StoppedAt != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.StoppedAt))
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.Changed != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Changed))
 		i--
@@ -5020,6 +5025,9 @@ func (m *GroupStatus) SizeVT() (n int) {
 	}
 	if m.Changed != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Changed))
+	}
+	if m.StoppedAt != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.StoppedAt))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -11402,6 +11410,25 @@ func (m *GroupStatus) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Changed |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field StoppedAt", wireType)
+			}
+			m.StoppedAt = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.StoppedAt |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -91,7 +91,7 @@ func (n *Node) prepareRestart(ctx context.Context, function string) error {
 			return err
 		}
 	}
-	return n.stats.outages.Retry(function, n.clock.Now())
+	return n.stats.outages.Retry(function, n.replicas.stoppedGroups(), n.clock.Now())
 }
 
 // turn decides when a node may restart. The node announces when that is due, and then asks the others. So of two

@@ -27,7 +27,7 @@ type replicas struct {
 	changing chan struct{} // holds a token while replicas are started or deleted
 	catchUp  catchUp
 
-	lostToBugs atomic.Pointer[[]eggs.GroupID] // see stoppedGroups
+	lostToBugs atomic.Pointer[stops] // see stoppedGroups
 }
 
 func newReplicas() *replicas {
