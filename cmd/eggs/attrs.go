@@ -9,6 +9,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treewalk"
@@ -18,8 +19,8 @@ import (
 type change func(a client.Attr) client.SetAttr
 
 // changeAll changes each path, and with recursive everything below it. It continues after a path that fails.
-func changeAll(o *options, cmd *cobra.Command, paths []string, recursive bool, f change) error {
-	return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+func changeAll(o *cli.Options, cmd *cobra.Command, paths []string, recursive bool, f change) error {
+	return cli.WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 		fsys := eggsfs.New(c).WithContext(ctx)
 		var failed []error
 		for _, p := range paths {
@@ -31,10 +32,10 @@ func changeAll(o *options, cmd *cobra.Command, paths []string, recursive bool, f
 				err = changeBelow(ctx, c, a.ID, f)
 			}
 			if err != nil {
-				failed = append(failed, errorAt(p, err))
+				failed = append(failed, cli.ErrorAt(p, err))
 			}
 		}
-		return allOf(len(paths), failed)
+		return cli.AllOf(len(paths), failed)
 	})(cmd, paths)
 }
 

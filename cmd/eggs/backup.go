@@ -15,16 +15,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/backup"
 )
 
-func backupCommand(o *options) *cobra.Command {
+func backupCommand(o *cli.Options) *cobra.Command {
 	var data string
 	cmd := &cobra.Command{
 		Use: "backup FILE|DIR", Short: "back up all metadata to a file while the cluster is online",
-		Args: args(cobra.ExactArgs(1)),
+		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `backup writes a consistent snapshot of the cluster's metadata to FILE, or to a new timestamped file
 in DIR: names, attributes, small files, and the block locations of all other files. Blocks are not copied. Clients keep
 working; creating, removing and moving directories pauses for a few milliseconds, or seconds on a saturated cluster.
@@ -41,15 +42,15 @@ With --data it reads the data directory of a stopped node instead, and needs no 
 surviving node. Changes that this node had not received are missing. The folder is not modified; its log and state are
 copied to a temporary folder next to FILE. If the metadata is inconsistent, the file is kept and the exit code is 1.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs backup /mnt/safe/\n  eggs backup /mnt/safe/eggs.backup\n" +
 			"  eggs restore --check /mnt/safe/eggs.backup",
 		PreRunE: func(_ *cobra.Command, a []string) error {
 			switch {
 			case a[0] == "-":
-				return usageError{errors.New(`backup: "-" is not supported: give /dev/stdout, or ./- for a file`)}
-			case o.json() && isStdoutPipe(a[0]):
-				return usageError{errors.New("backup: -o json is not supported for a backup to standard output")}
+				return cli.Usage(errors.New(`backup: "-" is not supported: give /dev/stdout, or ./- for a file`))
+			case o.JSON() && isStdoutPipe(a[0]):
+				return cli.Usage(errors.New("backup: -o json is not supported for a backup to standard output"))
 			}
 			return nil
 		},
@@ -61,7 +62,7 @@ copied to a temporary folder next to FILE. If the metadata is inconsistent, the 
 			if cmd.Flags().Changed("data") {
 				return backupOffline(cmd.Context(), o, data, name)
 			}
-			return withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+			return cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 				return backupOnline(ctx, o, c, name)
 			})(cmd, a)
 		},
@@ -70,11 +71,11 @@ copied to a temporary folder next to FILE. If the metadata is inconsistent, the 
 	return cmd
 }
 
-func backupOnline(ctx context.Context, o *options, c *client.Client, name string) error {
+func backupOnline(ctx context.Context, o *cli.Options, c *client.Client, name string) error {
 	if err := checkMajority(ctx, c); err != nil {
 		return err
 	}
-	show, stop := fraction(o, "copying")
+	show, stop := cli.Fraction(o, "copying")
 	t, err := writeBackup(ctx, c, name, show)
 	stop()
 	if err != nil {
@@ -84,12 +85,12 @@ func backupOnline(ctx context.Context, o *options, c *client.Client, name string
 }
 
 // backupOffline has eggsnode export a data folder. The variables of this shell are not that node's settings.
-func backupOffline(ctx context.Context, o *options, data, name string) error {
+func backupOffline(ctx context.Context, o *cli.Options, data, name string) error {
 	if data == "" {
-		return usageError{errors.New("backup: --data needs a folder")}
+		return cli.Usage(errors.New("backup: --data needs a folder"))
 	}
 	out := io.Writer(os.Stderr)
-	if o.quiet || o.json() {
+	if o.Quiet || o.JSON() {
 		out = io.Discard
 	}
 	if err := runNode(ctx, out, environWithoutSettings(), "--data", data, "--export", name); err != nil {
@@ -102,18 +103,18 @@ func backupOffline(ctx context.Context, o *options, data, name string) error {
 	return printBackup(o, name, t)
 }
 
-func printBackup(o *options, name string, t backup.Totals) error {
+func printBackup(o *cli.Options, name string, t backup.Totals) error {
 	st, err := os.Stat(name)
 	if err != nil {
 		return err
 	}
-	if o.json() {
-		return printJSON(map[string]any{"file": name, "size": st.Size(), "records": t.Pairs, "bytes": t.Bytes})
+	if o.JSON() {
+		return cli.PrintJSON(map[string]any{"file": name, "size": st.Size(), "records": t.Pairs, "bytes": t.Bytes})
 	}
 	if !isStdoutPipe(name) { // the name would become a part of the backup
-		fmt.Fprintln(stdout, name)
+		fmt.Fprintln(cli.Stdout, name)
 	}
-	o.say("%s records, %s; %s in the file", humanize.Comma(t.Pairs), humanize.IBytes(uint64(t.Bytes)),
+	o.Say("%s records, %s; %s in the file", humanize.Comma(t.Pairs), humanize.IBytes(uint64(t.Bytes)),
 		humanize.IBytes(uint64(st.Size())))
 	return nil
 }

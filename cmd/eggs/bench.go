@@ -11,16 +11,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/load"
 	"eggsfs/internal/settings/unitflag"
 )
 
-func benchCommand(o *options) *cobra.Command {
+func benchCommand(o *cli.Options) *cobra.Command {
 	var b load.Config
 	var pids string
 	cmd := &cobra.Command{
 		Use: "bench", Short: "benchmark the cluster or a mounted file system, in a temporary directory",
-		Args: args(cobra.NoArgs),
+		Args: cli.Args(cobra.NoArgs),
 		Long: `bench creates, stats, lists, reads and removes files and directories, and prints
 throughput, latency and CPU time. It uses the client library, or with --dir any mounted
 directory through the operating system, so that both can be compared with each other and
@@ -31,7 +32,7 @@ Rates are per second: files, directories, renames (move: files, movedir: directo
 directories if there are several, and back), entries (names: without attributes, list: with them),
 MiB (write, read, reread) or 4 KiB reads (random).
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs bench --callers 256 --count 20000\n  eggs bench --dir /mnt/eggs --callers 16 --size 1024",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, p := range strings.Fields(strings.ReplaceAll(pids, ",", " ")) {
@@ -40,14 +41,14 @@ MiB (write, read, reread) or 4 KiB reads (random).
 					_, err = os.Stat(fmt.Sprintf("/proc/%d/stat", n))
 				}
 				if err != nil {
-					return usageError{fmt.Errorf("--pids %s: %q is not a process id", pids, p)}
+					return cli.Usage(fmt.Errorf("--pids %s: %q is not a process id", pids, p))
 				}
 				b.PIDs = append(b.PIDs, n)
 			}
 			if err := checkBenchFlags(&b); err != nil {
-				return usageError{fmt.Errorf("bench: %w", err)}
+				return cli.Usage(fmt.Errorf("bench: %w", err))
 			}
-			return o.runBenchmark(cmd.Context(), b)
+			return runBenchmark(cmd.Context(), o, b)
 		},
 	}
 	f := cmd.Flags()
@@ -100,19 +101,19 @@ func checkBenchFlags(b *load.Config) error {
 }
 
 // runBenchmark prints each result as it comes, or all of them as JSON at the end.
-func (o *options) runBenchmark(ctx context.Context, b load.Config) error {
+func runBenchmark(ctx context.Context, o *cli.Options, b load.Config) error {
 	results := []load.Result{}
-	b.Connect = o.open
-	b.LeftBehind = func(err error) { o.say("the folder of this run stays: %v", err) }
+	b.Connect = o.Open
+	b.LeftBehind = func(err error) { o.Say("the folder of this run stays: %v", err) }
 	b.Measured = func(r load.Result) {
 		results = append(results, r)
-		if !o.json() {
-			fmt.Fprintf(stdout, "%-8s %4d callers  %8.0f /s   p50 %7.2f ms   p99 %7.2f ms   CPU %6.3f ms each\n",
+		if !o.JSON() {
+			fmt.Fprintf(cli.Stdout, "%-8s %4d callers  %8.0f /s   p50 %7.2f ms   p99 %7.2f ms   CPU %6.3f ms each\n",
 				r.Action, r.Callers, r.Rate, r.P50, r.P99, r.CPU)
 		}
 	}
-	if err := load.Run(ctx, b); err != nil || !o.json() {
+	if err := load.Run(ctx, b); err != nil || !o.JSON() {
 		return err
 	}
-	return printJSON(results)
+	return cli.PrintJSON(results)
 }

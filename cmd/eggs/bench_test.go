@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/cmd/eggs/internal/load"
 	"eggsfs/internal/testing/require"
 )
@@ -15,10 +17,10 @@ import (
 // runBench runs the command as a user would and returns its results by action.
 func runBench(t *testing.T, args ...string) (map[string]load.Result, error) {
 	t.Helper()
-	cmd := newRoot(&options{})
+	cmd := newRoot(&cli.Options{})
 	cmd.SetArgs(append([]string{"bench", "-o", "json"}, args...))
 	var err error
-	text := capture(t, func() { err = cmd.Execute() }, &os.Stdout)
+	text := clitest.Capture(t, func() { err = cmd.Execute() }, &os.Stdout)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +92,7 @@ func TestBenchUsage(t *testing.T) {
 		{"--cold", "needs --stream"},
 	} {
 		_, err := runBench(t, append(strings.Fields(c.args), "--dir", t.TempDir())...)
-		if _, usage := errors.AsType[usageError](err); !usage || !strings.Contains(err.Error(), c.say) {
+		if _, usage := errors.AsType[cli.UsageError](err); !usage || !strings.Contains(err.Error(), c.say) {
 			t.Errorf("bench %s: %v, want usage with %q", c.args, err, c.say)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/eggs"
@@ -22,31 +23,31 @@ import (
 
 // budgetLine is a budget for the old versions of a directory.
 type budgetLine struct {
-	pathField       // of the directory that the budget was set for
-	MaxBytes  int64 `json:"max_bytes"` // 0: it was removed, after it had erased versions
-	Deleted   int64 `json:"deleted_bytes"`
+	cli.PathField       // of the directory that the budget was set for
+	MaxBytes      int64 `json:"max_bytes"` // 0: it was removed, after it had erased versions
+	Deleted       int64 `json:"deleted_bytes"`
 	// CompleteSince is the end of the newest version that this budget or one above it may have erased.
 	CompleteSince *time.Time `json:"complete_since,omitempty"`
 }
 
 func (b budgetLine) String() string {
 	text := fmt.Sprintf("%s of %s in old versions below %s", humanize.IBytes(uint64(b.Deleted)),
-		humanize.IBytes(uint64(b.MaxBytes)), quoted(b.Path))
+		humanize.IBytes(uint64(b.MaxBytes)), cli.Quoted(b.Path))
 	if b.MaxBytes == 0 {
-		text = "the budget of " + quoted(b.Path) + " was removed"
+		text = "the budget of " + cli.Quoted(b.Path) + " was removed"
 	}
 	if b.CompleteSince == nil {
 		return text + "; nothing was erased early"
 	}
-	return text + "; complete since " + formatChangeTime(b.CompleteSince) + ", within the retention"
+	return text + "; complete since " + cli.FormatChangeTime(b.CompleteSince) + ", within the retention"
 }
 
-// budgetLines converts the budgets of a directory, nearest first. pathOf is that of quotaLines.
+// budgetLines converts the budgets of a directory, nearest first. cli.PathOf is that of quotaLines.
 func budgetLines(all []history.Budget, pathOf func(eggs.InodeID) string) (lines []budgetLine) {
 	var erased eggs.Time
 	for _, b := range slices.Backward(all) {
 		at := cmp.Or(pathOf(b.Dir), "directory "+b.Dir.String())
-		line := budgetLine{pathField: fieldOf(at), MaxBytes: b.MaxBytes, Deleted: b.Retained}
+		line := budgetLine{PathField: cli.FieldOf(at), MaxBytes: b.MaxBytes, Deleted: b.Retained}
 		erased = max(erased, b.ErasedUntil)
 		if erased != 0 {
 			line.CompleteSince = new(erased.Std().UTC())
@@ -105,7 +106,7 @@ func budgetsOnMount(dir string) ([]budgetLine, error) {
 }
 
 // budgetsAt lists the budgets that apply to the old versions at a path, which need not exist.
-func (t versionTree) budgetsAt(ctx context.Context, p string) ([]budgetLine, error) {
+func budgetsAt(ctx context.Context, t cli.VersionTree, p string) ([]budgetLine, error) {
 	p, err := t.Resolve(ctx, p, 0)
 	if err != nil {
 		return nil, err
@@ -123,7 +124,7 @@ func (t versionTree) budgetsAt(ctx context.Context, p string) ([]budgetLine, err
 	if err != nil {
 		return nil, err
 	}
-	all, pathOf, err := t.budgetsIn(ctx, p)
+	all, pathOf, err := budgetsIn(ctx, t, p)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +147,7 @@ func (t versionTree) budgetsAt(ctx context.Context, p string) ([]budgetLine, err
 		var below []history.Budget
 		if past, ok := dir.(*keyless.Dir); ok {
 			below, _ = keyless.Budgets(past.PathAt(at, "")) // the user may not see that time
-		} else if below, err = private.MaintenanceOf(t.c).Budgets(ctx, v.Target); err != nil {
+		} else if below, err = private.MaintenanceOf(t.Client).Budgets(ctx, v.Target); err != nil {
 			return nil, err
 		}
 		if len(below) > 0 {
@@ -156,29 +157,31 @@ func (t versionTree) budgetsAt(ctx context.Context, p string) ([]budgetLine, err
 	return budgetLines(all, func(id eggs.InodeID) string { return cmp.Or(removed[id], pathOf(id)) }), nil
 }
 
-// budgetsIn returns the budgets of a directory that exists, and the argument pathOf of budgetLines.
-func (t versionTree) budgetsIn(ctx context.Context, dir string) ([]history.Budget, func(eggs.InodeID) string, error) {
+// budgetsIn returns the budgets of a directory that exists, and the argument cli.PathOf of budgetLines.
+func budgetsIn(
+	ctx context.Context, t cli.VersionTree, dir string,
+) ([]history.Budget, func(eggs.InodeID) string, error) {
 	switch {
-	case t.c == nil:
+	case t.Client == nil:
 		all, err := keyless.Budgets(dir)
 		return all, localPathsAbove(dir), err
-	case t.isLocal:
+	case t.IsLocal:
 		var st unix.Stat_t
 		if err := unix.Stat(dir, &st); err != nil {
 			return nil, nil, err
 		}
-		id, _ := directoryOf(st.Ino) // Existing has checked it
-		all, err := private.MaintenanceOf(t.c).Budgets(ctx, id)
+		id, _ := cli.DirectoryOf(st.Ino) // Existing has checked it
+		all, err := private.MaintenanceOf(t.Client).Budgets(ctx, id)
 		return all, localPathsAbove(dir), err
 	}
-	a, err := fspath.Attr(eggsfs.New(t.c).WithContext(ctx), dir)
+	a, err := fspath.Attr(eggsfs.New(t.Client).WithContext(ctx), dir)
 	if err != nil {
 		return nil, nil, err
 	}
-	all, err := private.MaintenanceOf(t.c).Budgets(ctx, a.ID)
-	return all, pathsAbove(ctx, t.c, dir), err
+	all, err := private.MaintenanceOf(t.Client).Budgets(ctx, a.ID)
+	return all, pathsAbove(ctx, t.Client, dir), err
 }
 
-func (o *options) warnOfUnknownBudget(p string, err error) {
-	o.warn("%s: it is unknown whether its history is complete: %s", quoted(p), userMessage(err))
+func warnOfUnknownBudget(o *cli.Options, p string, err error) {
+	o.Warn("%s: it is unknown whether its history is complete: %s", cli.Quoted(p), cli.UserMessage(err))
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
@@ -22,14 +23,14 @@ func (s commandScript) markErased(p string) string {
 	require.NoError(s, err)
 	budgets, err := budgetsOf(s.Context(), s.c, p, dir.ID)
 	require.NoError(s, err)
-	return formatChangeTime(completeSince(budgets))
+	return cli.FormatChangeTime(completeSince(budgets))
 }
 
 // omits runs a command line that must succeed without printing a text.
 func (s commandScript) omits(line, text string) {
 	s.Helper()
 	code, out := runCommand(s.T, append(strings.Fields(line), s.flags...))
-	if code != exitOK || strings.Contains(out, text) {
+	if code != cli.ExitOK || strings.Contains(out, text) {
 		s.Errorf("eggs %s: exit code %d, want no %q in\n%s", line, code, text, out)
 	}
 }
@@ -46,14 +47,14 @@ func (s commandScript) putAndRemove(dir eggs.InodeID, name string, size int) {
 func TestBudgetIsShown(t *testing.T) {
 	needs.Time(t)
 	s := newCommandScript(t)
-	s.run(exitOK, "mkdir -p /h/a/d")
+	s.run(cli.ExitOK, "mkdir -p /h/a/d")
 	s.omits("df /h/a", "history")
 	s.omits("policy get /h/a -o json", "Budgets")
-	s.run(exitOK, "policy set /h history=1GiB")
-	s.run(exitOK, "policy set /h/a history=1MiB")
-	s.run(exitOK, "policy get /h/a/d",
+	s.run(cli.ExitOK, "policy set /h history=1GiB")
+	s.run(cli.ExitOK, "policy set /h/a history=1MiB")
+	s.run(cli.ExitOK, "policy get /h/a/d",
 		"history 0 B of 1.0 MiB in old versions below /h/a; nothing was erased early history 0 B of 1.0 GiB")
-	s.run(exitOK, "df /h/a", "disks (")
+	s.run(cli.ExitOK, "df /h/a", "disks (")
 	if quotas, err := s.c.Quotas(t.Context(), s.attr("/h/a").ID); err != nil || len(quotas) > 0 {
 		t.Errorf("a budget is a limit for writers: %v, %v", quotas, err)
 	}
@@ -64,54 +65,54 @@ func TestBudgetIsShown(t *testing.T) {
 	since := s.markErased("/h")
 	s.putAndRemove(dir, "late", 1)
 	for _, command := range []string{"df", "policy get", "snapshots"} {
-		s.run(exitOK, command+" /h/a/d", "below /h/a; complete since "+since)
-		s.run(exitOK, command+" /h/a/d -o json", `"complete_since": "`, `_bytes": 1048576`)
+		s.run(cli.ExitOK, command+" /h/a/d", "below /h/a; complete since "+since)
+		s.run(cli.ExitOK, command+" /h/a/d -o json", `"complete_since": "`, `_bytes": 1048576`)
 	}
 	warning := "the history is complete only since " + since
 	s.omits("undelete -n /h/a/d/late", "complete")
-	s.run(exitOK, "undelete -n -q /h/a/d/early", warning)
-	s.run(exitOK, "undelete -n -o json /h/a/d/early", warning)
-	s.run(exitNotFound, "undelete /h/a/d/none/f", warning)
-	s.run(exitNotFound, "undelete --at 2001-01-01T00:00:00Z /h/a/d/late", warning)
+	s.run(cli.ExitOK, "undelete -n -q /h/a/d/early", warning)
+	s.run(cli.ExitOK, "undelete -n -o json /h/a/d/early", warning)
+	s.run(cli.ExitNotFound, "undelete /h/a/d/none/f", warning)
+	s.run(cli.ExitNotFound, "undelete --at 2001-01-01T00:00:00Z /h/a/d/late", warning)
 
-	s.run(exitOK, "volume make /h/v history=2MiB")
-	s.run(exitOK, "policy get /h/v", "of 2.0 MiB in old versions below /h/v; nothing was erased early")
+	s.run(cli.ExitOK, "volume make /h/v history=2MiB")
+	s.run(cli.ExitOK, "policy get /h/v", "of 2.0 MiB in old versions below /h/v; nothing was erased early")
 	s.omits("policy get /h/v", "1.0 GiB")
 
-	s.run(exitOK, "policy set /h history=none")
-	s.run(exitOK, "df /h", "the budget of /h was removed; complete since "+since)
+	s.run(cli.ExitOK, "policy set /h history=none")
+	s.run(cli.ExitOK, "df /h", "the budget of /h was removed; complete since "+since)
 	since = s.markErased("/h/a")
-	s.run(exitOK, "rm -r /h/a")
-	s.run(exitOK, "undelete -n /h/a/d/late", "the history is complete only since "+since)
-	s.run(exitOK, "snapshots /h/a/d", "below /h/a; complete since "+since)
+	s.run(cli.ExitOK, "rm -r /h/a")
+	s.run(cli.ExitOK, "undelete -n /h/a/d/late", "the history is complete only since "+since)
+	s.run(cli.ExitOK, "snapshots /h/a/d", "below /h/a; complete since "+since)
 }
 
 // TestErasedFileIsNamed: a copy of a past time once lacked it, and exited with 0.
 func TestErasedFileIsNamed(t *testing.T) {
 	needs.Time(t)
 	s := newCommandScript(t)
-	s.run(exitOK, "mkdir -p /h/d")
+	s.run(cli.ExitOK, "mkdir -p /h/d")
 	dir := s.attr("/h/d").ID
 	memcluster.Put(s, s.c, dir, "note", 1)
 	memcluster.Put(s, s.c, dir, "big", 5000)
-	at := "--at " + exactTime(s.attr("/h/d").Ctime)
-	s.run(exitOK, "rm -r /h/d")
+	at := "--at " + cli.ExactTime(s.attr("/h/d").Ctime)
+	s.run(cli.ExitOK, "rm -r /h/d")
 	memcluster.Erase(t, s.c, dir, "big")
 
 	const cause = "its content has been erased"
 	local := t.TempDir()
-	s.run(exitOK, "snapshots /h/d", "erased 4.9 KiB")
-	s.run(exitOK, "snapshots --who /h/d/big -o json", `"state": "erased"`, `"program": "`)
-	s.run(exitOK, "ls -l "+at+" /h/d", "erased ? ? big")
-	s.run(exitOK, "ls -o json "+at+" /h/d", `"size": -1`, `"erased": true`)
-	s.run(exitPartly, "find "+at+" /h/d -size +0c", "/h/d/note", "/h/d/big", cause)
-	s.run(exitFailure, "cat "+at+" /h/d/big", cause)
-	s.run(exitPartly, "get -r "+at+" /h/d "+local, "/h/d/big", cause)
-	s.run(exitPartly, "cp -r "+at+" /h/d /copy", "/h/d/big", cause)
-	s.run(exitNotFound, "undelete /h/d/big", cause)
-	s.run(exitPartly, "undelete -r /h/d", "/h/d/big", cause)
+	s.run(cli.ExitOK, "snapshots /h/d", "erased 4.9 KiB")
+	s.run(cli.ExitOK, "snapshots --who /h/d/big -o json", `"state": "erased"`, `"program": "`)
+	s.run(cli.ExitOK, "ls -l "+at+" /h/d", "erased ? ? big")
+	s.run(cli.ExitOK, "ls -o json "+at+" /h/d", `"size": -1`, `"erased": true`)
+	s.run(cli.ExitPartly, "find "+at+" /h/d -size +0c", "/h/d/note", "/h/d/big", cause)
+	s.run(cli.ExitFailure, "cat "+at+" /h/d/big", cause)
+	s.run(cli.ExitPartly, "get -r "+at+" /h/d "+local, "/h/d/big", cause)
+	s.run(cli.ExitPartly, "cp -r "+at+" /h/d /copy", "/h/d/big", cause)
+	s.run(cli.ExitNotFound, "undelete /h/d/big", cause)
+	s.run(cli.ExitPartly, "undelete -r /h/d", "/h/d/big", cause)
 	for _, p := range []string{"/copy", "/h/d"} {
-		s.run(exitOK, "ls "+p, "note")
+		s.run(cli.ExitOK, "ls "+p, "note")
 		s.omits("ls "+p, "big")
 	}
 	if got, err := os.ReadDir(local + "/d"); err != nil || len(got) != 1 || got[0].Name() != "note" {
@@ -123,9 +124,9 @@ func TestErasedFileIsNamed(t *testing.T) {
 // TestSnapshotsOfDirectory: it once said that nothing was deleted in a tree of which it had read only the top.
 func TestSnapshotsOfDirectory(t *testing.T) {
 	s := newCommandScript(t)
-	s.run(exitOK, "mkdir -p /p/d")
+	s.run(cli.ExitOK, "mkdir -p /p/d")
 	s.putAndRemove(s.attr("/p/d").ID, "f", 1)
-	s.run(exitOK, "snapshots /p", "directly there", "subdirectories were not read", "-r --dry-run /p")
+	s.run(cli.ExitOK, "snapshots /p", "directly there", "subdirectories were not read", "-r --dry-run /p")
 	s.omits("snapshots /p/d/f", "subdirectories")
 }
 
@@ -133,38 +134,38 @@ func TestSnapshotsOfDirectory(t *testing.T) {
 func TestBudgetIsALoss(t *testing.T) {
 	needs.Time(t)
 	s := newCommandScript(t)
-	s.run(exitOK, "mkdir /h /other")
+	s.run(cli.ExitOK, "mkdir /h /other")
 	s.putAndRemove(s.attr("/h").ID, "f", 10<<10)
-	s.run(exitUsage, "policy set /h history=0", "history=none")
-	s.run(exitOK, "policy set -q /h history=1MiB", "/h: the budget for old versions becomes 1.0 MiB, was unlimited")
+	s.run(cli.ExitUsage, "policy set /h history=0", "history=none")
+	s.run(cli.ExitOK, "policy set -q /h history=1MiB", "/h: the budget for old versions becomes 1.0 MiB, was unlimited")
 	s.omits("policy set /h history=1MiB", "budget")
 	s.omits("policy set /h history=2MiB", "budget")
-	s.run(exitOK, "policy set /h history=1KiB", "becomes 1.0 KiB, was 2.0 MiB", "already exceeded, with 10 KiB")
-	s.run(exitOK, "policy set /h history=2KiB", "already exceeded, with 10 KiB")
-	s.run(exitOK, "mv /other /h", "/other: the budget for old versions becomes 2.0 KiB")
+	s.run(cli.ExitOK, "policy set /h history=1KiB", "becomes 1.0 KiB, was 2.0 MiB", "already exceeded, with 10 KiB")
+	s.run(cli.ExitOK, "policy set /h history=2KiB", "already exceeded, with 10 KiB")
+	s.run(cli.ExitOK, "mv /other /h", "/other: the budget for old versions becomes 2.0 KiB")
 	s.omits("mv /h/other /h/renamed", "budget")
 	s.omits("policy set /h history=none", "budget")
 	s.omits("policy set /h stored=1MiB", "exceeded")
-	s.run(exitOK, "policy set -q /h stored=1KiB", "the limit stored=1.0 KiB is already exceeded, with 10 KiB")
+	s.run(cli.ExitOK, "policy set -q /h stored=1KiB", "the limit stored=1.0 KiB is already exceeded, with 10 KiB")
 }
 
 // TestTimeLikeBudget: a script that meant 30 days by history=30 erased all old versions. The value keeps its meaning.
 func TestTimeLikeBudget(t *testing.T) {
 	needs.Time(t)
 	s := newCommandScript(t)
-	s.run(exitOK, "mkdir /h /empty")
+	s.run(cli.ExitOK, "mkdir /h /empty")
 	s.putAndRemove(s.attr("/h").ID, "f", 10<<10)
 	const warning = "history=30 looks like a time, but means a size of 30 B. For a time, set snapshot=30d"
-	s.run(exitUsage, "policy set /h history=30 quota=1GiB", warning, "10 KiB of old versions", "--yes")
+	s.run(cli.ExitUsage, "policy set /h history=30 quota=1GiB", warning, "10 KiB of old versions", "--yes")
 	if p := s.attr("/h").Policies; p.GetHistory() != nil || p.GetQuota().GetMaxBytes() != 0 {
 		t.Errorf("the refused command has set %v", p)
 	}
-	s.run(exitOK, "policy set -q /empty history=30", warning)
-	s.run(exitOK, "volume make /v history=30", warning)
-	s.run(exitOK, "policy set /h history=6m", "means a size of 6.0 MB")
-	s.run(exitOK, "policy set /h history=30 --yes", warning, "already exceeded")
-	s.run(exitOK, "policy get /h", "of 30 B in old versions")
-	s.run(exitOK, "policy set /h history=30", warning) // a script may repeat it
+	s.run(cli.ExitOK, "policy set -q /empty history=30", warning)
+	s.run(cli.ExitOK, "volume make /v history=30", warning)
+	s.run(cli.ExitOK, "policy set /h history=6m", "means a size of 6.0 MB")
+	s.run(cli.ExitOK, "policy set /h history=30 --yes", warning, "already exceeded")
+	s.run(cli.ExitOK, "policy get /h", "of 30 B in old versions")
+	s.run(cli.ExitOK, "policy set /h history=30", warning) // a script may repeat it
 	s.omits("policy set /h history=20B", "looks like")
 }
 
@@ -172,11 +173,11 @@ func TestTimeLikeBudget(t *testing.T) {
 func TestRetentionNamesBudgets(t *testing.T) {
 	needs.Time(t)
 	s := newCommandScript(t)
-	s.run(exitOK, "mkdir -p /h/d")
+	s.run(cli.ExitOK, "mkdir -p /h/d")
 	s.omits("policy set /h/d snapshot=90d", "budget")
-	s.run(exitOK, "policy set /h history=1GiB")
+	s.run(cli.ExitOK, "policy set /h history=1GiB")
 	for _, retention := range []string{"365d", "30d+5", "0+5", "inherit"} {
-		s.run(exitOK, "policy set -q /h/d snapshot="+retention,
+		s.run(cli.ExitOK, "policy set -q /h/d snapshot="+retention,
 			"/h/d: the budget of 1.0 GiB for the old versions below /h can shorten this retention")
 	}
 	s.omits("policy set /h/d snapshot=until-deleted", "budget")
@@ -191,16 +192,16 @@ func TestRetentionNamesBudgets(t *testing.T) {
 func TestRestoreSetsNoBudget(t *testing.T) {
 	needs.Time(t)
 	s := newCommandScript(t)
-	s.run(exitOK, "mkdir -p /t/changed /t/removed/below")
-	s.run(exitOK, "policy set /t/changed history=1MiB")
-	s.run(exitOK, "policy set /t/removed history=2MiB")
-	s.run(exitOK, "snapshot make /t s")
-	s.run(exitOK, "policy set /t/changed history=1GiB")
+	s.run(cli.ExitOK, "mkdir -p /t/changed /t/removed/below")
+	s.run(cli.ExitOK, "policy set /t/changed history=1MiB")
+	s.run(cli.ExitOK, "policy set /t/removed history=2MiB")
+	s.run(cli.ExitOK, "snapshot make /t s")
+	s.run(cli.ExitOK, "policy set /t/changed history=1GiB")
 	const notCopied = "/t/removed: the policy history=none stays; the snapshot has history=2MiB"
-	s.run(exitOK, "rm -r /t/removed")
-	s.run(exitOK, "snapshot restore /t/removed/below s", notCopied)
-	s.run(exitOK, "rm -r /t/removed")
-	s.run(exitOK, "snapshot restore /t s", notCopied, "the policy history=1GiB stays; the snapshot has history=1MiB")
-	s.run(exitOK, "policy get /t/changed", "of 1.0 GiB")
+	s.run(cli.ExitOK, "rm -r /t/removed")
+	s.run(cli.ExitOK, "snapshot restore /t/removed/below s", notCopied)
+	s.run(cli.ExitOK, "rm -r /t/removed")
+	s.run(cli.ExitOK, "snapshot restore /t s", notCopied, "the policy history=1GiB stays; the snapshot has history=1MiB")
+	s.run(cli.ExitOK, "policy get /t/changed", "of 1.0 GiB")
 	s.omits("policy get /t/removed", "history")
 }

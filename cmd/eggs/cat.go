@@ -9,30 +9,31 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
-func catCommand(o *options) *cobra.Command {
-	var at atFlag
+func catCommand(o *cli.Options) *cobra.Command {
+	var at cli.AtFlag
 	cmd := &cobra.Command{
-		Use: "cat PATH…", Short: "write files to standard output", Args: args(cobra.MinimumNArgs(1)),
-		Long: "cat writes files to standard output. With --at it reads them as they were then.\n\n" + atHelp +
-			"\n\n" + exitCodes,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+		Use: "cat PATH…", Short: "write files to standard output", Args: cli.Args(cobra.MinimumNArgs(1)),
+		Long: "cat writes files to standard output. With --at it reads them as they were then.\n\n" + cli.AtHelp +
+			"\n\n" + cli.ExitCodes,
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			for _, p := range paths {
-				fsys, err := at.fs(ctx, c, p)
+				fsys, err := at.FS(ctx, c, p)
 				if err != nil {
 					return err
 				}
-				if err := readTo(fsys, p, stdout.exact(), nil); err != nil {
+				if err := readTo(fsys, p, cli.Stdout.Exact(), nil); err != nil {
 					return err
 				}
 			}
 			return nil
 		}),
 	}
-	at.addFlag(cmd.Flags())
+	at.AddFlag(cmd.Flags())
 	return cmd
 }
 
@@ -47,15 +48,15 @@ func readTo(fsys *eggsfs.FS, p string, w io.Writer, started func(fs.FileInfo) io
 	}
 	f, err := fsys.Open(name)
 	if err != nil {
-		return errorAt(p, err)
+		return cli.ErrorAt(p, err)
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	switch {
 	case err != nil:
-		return errorAt(p, err)
+		return cli.ErrorAt(p, err)
 	case info.IsDir():
-		return errorAt(p, eggs.IsDir)
+		return cli.ErrorAt(p, eggs.IsDir)
 	case started != nil:
 		w = io.MultiWriter(w, started(info))
 	}

@@ -7,21 +7,22 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
-func checkCommand(o *options) *cobra.Command {
+func checkCommand(o *cli.Options) *cobra.Command {
 	var count bool
 	cmd := &cobra.Command{
-		Use: "check", Short: "check the invariants of every shard", Args: args(cobra.NoArgs),
+		Use: "check", Short: "check the invariants of every shard", Args: cli.Args(cobra.NoArgs),
 		Long: `check verifies the invariants of each of the 256 shards and of the coordinator, and
 prints violations. It is read-only. For checks across shards and of disks, use 'eggs fsck'.
 With --count it prints the number of objects in the shards instead.
 
 Exit codes: 0 no faults, 1 faults or failure, 4 cluster unreachable.`,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 			if count {
 				return countShards(ctx, o, c)
 			}
@@ -39,13 +40,13 @@ type faultItem struct {
 	Text      string `json:"text"`
 }
 
-func checkShards(ctx context.Context, o *options, c *client.Client) error {
+func checkShards(ctx context.Context, o *cli.Options, c *client.Client) error {
 	faults := []faultItem{}
 	show := func(where string, fs *wire.Faults) {
 		for _, f := range fs.GetFaults() {
 			faults = append(faults, faultItem{where, f.Invariant, f.Text})
-			if !o.json() {
-				fmt.Fprintf(stdout, "%s: invariant %d: %s\n", where, f.Invariant, display.Line(f.Text))
+			if !o.JSON() {
+				fmt.Fprintf(cli.Stdout, "%s: invariant %d: %s\n", where, f.Invariant, display.Line(f.Text))
 			}
 		}
 	}
@@ -63,19 +64,19 @@ func checkShards(ctx context.Context, o *options, c *client.Client) error {
 		return err
 	}
 	show("cdc", a.GetCheck())
-	if o.json() {
-		if err := printJSON(faults); err != nil {
+	if o.JSON() {
+		if err := cli.PrintJSON(faults); err != nil {
 			return err
 		}
 	}
-	o.say("%s", display.Count(len(faults), "fault"))
+	o.Say("%s", display.Count(len(faults), "fault"))
 	if len(faults) > 0 {
-		return codeError{1}
+		return cli.ExitWith(1)
 	}
 	return nil
 }
 
-func countShards(ctx context.Context, o *options, c *client.Client) error {
+func countShards(ctx context.Context, o *cli.Options, c *client.Client) error {
 	var sum wire.ShardStatAnswer
 	var ended uint64
 	for s := range uint32(eggs.Shards) {
@@ -92,7 +93,7 @@ func countShards(ctx context.Context, o *options, c *client.Client) error {
 		sum.Blocks += st.Blocks
 		sum.Spans += st.Spans
 		sum.Anchors += st.Anchors
-		if o.json() {
+		if o.JSON() {
 			n, err := countEndedLinks(ctx, c, s)
 			if err != nil {
 				return err
@@ -100,14 +101,14 @@ func countShards(ctx context.Context, o *options, c *client.Client) error {
 			ended += n
 		}
 	}
-	if o.json() {
-		return printJSON(map[string]uint64{
+	if o.JSON() {
+		return cli.PrintJSON(map[string]uint64{
 			"directories": sum.Directories, "files": sum.Files, "edges": sum.Edges, "blocks": sum.Blocks,
 			"spans": sum.Spans, "anchors": sum.Anchors, "ended_links": ended,
 		})
 	}
 	// Scripts compare this line, so its nouns are plural for every count.
-	fmt.Fprintf(stdout, "%d directories, %d files, %d edges, %d blocks\n", sum.Directories, sum.Files, sum.Edges,
+	fmt.Fprintf(cli.Stdout, "%d directories, %d files, %d edges, %d blocks\n", sum.Directories, sum.Files, sum.Edges,
 		sum.Blocks)
 	return nil
 }

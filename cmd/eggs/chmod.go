@@ -9,23 +9,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 )
 
-func chmodCommand(o *options) *cobra.Command {
+func chmodCommand(o *cli.Options) *cobra.Command {
 	var recursive bool
 	cmd := &cobra.Command{
 		Use: "chmod MODE PATH…", Short: "change the permissions of files and directories",
-		Args: args(cobra.MinimumNArgs(2)),
+		Args: cli.Args(cobra.MinimumNArgs(2)),
 		Long: `chmod sets permissions as chmod(1) does: MODE is octal (0750) or symbolic (u+x, go-w,
 a=rX, g=u; separate several with commas). Put "--" before a mode that starts with "-".
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs chmod -R go+rX /data/public",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			mode, err := parseMode(a[0], umask())
 			if err != nil {
-				return usageError{err}
+				return cli.Usage(err)
 			}
 			return changeAll(o, cmd, a[1:], recursive, func(a client.Attr) client.SetAttr {
 				if a.ID.Kind() == eggs.KindSymlink { // it has no permissions

@@ -8,25 +8,26 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/model/setid"
 )
 
-func chownCommand(o *options) *cobra.Command {
+func chownCommand(o *cli.Options) *cobra.Command {
 	var recursive bool
 	cmd := &cobra.Command{
 		Use: "chown [USER][:GROUP] PATH…", Short: "change the owner and group of files and directories",
-		Args: args(cobra.MinimumNArgs(2)),
+		Args: cli.Args(cobra.MinimumNArgs(2)),
 		Long: `chown sets the owner and group of PATH, by name or number; "USER:" means the user's login group.
 It needs the cluster key, but not root. Use it to hand a directory to the users who will
 write to it through a mount. It follows a symlink that is a PATH. With -R it changes the
 symlinks below PATH themselves, and not their targets.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs mkdir /home/anna && eggs chown anna: /home/anna",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			uid, gid, err := parseOwner(a[0])
 			if err != nil {
-				return usageError{err}
+				return cli.Usage(err)
 			}
 			return changeAll(o, cmd, a[1:], recursive, func(a client.Attr) client.SetAttr {
 				s := client.SetAttr{UID: uid, GID: gid}
@@ -49,7 +50,7 @@ func parseOwner(text string) (uid, gid *uint32, err error) {
 	}
 	if name != "" {
 		own := ""
-		if id, loginGroup, found := lookupUser(name); found {
+		if id, loginGroup, found := cli.LookupUser(name); found {
 			name, own = id, loginGroup
 		}
 		if uid, err = parseID("user", name); err != nil {
@@ -62,7 +63,7 @@ func parseOwner(text string) (uid, gid *uint32, err error) {
 		}
 	}
 	if group != "" {
-		if id, found := lookupGroup(group); found {
+		if id, found := cli.LookupGroup(group); found {
 			group = id
 		}
 		gid, err = parseID("group", group)

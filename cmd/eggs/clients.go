@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
@@ -44,9 +45,9 @@ type unansweredNode struct {
 	Error string `json:"error"`
 }
 
-func clientsCommand(o *options) *cobra.Command {
+func clientsCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
-		Use: "clients", Short: "list the connected mounts, gateways and programs", Args: args(cobra.NoArgs),
+		Use: "clients", Short: "list the connected mounts, gateways and programs", Args: cli.Args(cobra.NoArgs),
 		Long: `clients asks every node which clients are connected, with which key, since when, and when each
 sent its last request for metadata. It needs the cluster key.
 
@@ -54,9 +55,9 @@ Host, program, version and mount point are reported by the client and are not ve
 older than protocol 7 do not report them; those with the same address and key share one line.
 If a node does not answer, it is named, the list may be incomplete, and the exit code is 6.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: `  eggs clients -o json | jq '.clients[] | select(.key_name == "ci")'`,
-		RunE: clientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
+		RunE: cli.ClientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
 			all, unanswered, err := c.ConnectedClients(ctx)
 			if err != nil {
 				return err
@@ -70,7 +71,7 @@ If a node does not answer, it is named, the list may be incomplete, and the exit
 				hosts = st.Hosts()
 			}
 			return clientsReportOf(all, unanswered, hosts).print(o)
-		}).connectedBy(o.openFailFast),
+		}).ConnectedBy(o.OpenFailFast),
 	}
 }
 
@@ -79,7 +80,8 @@ func clientsReportOf(all []client.ConnectedClient, unanswered map[eggs.NodeID]er
 	for _, x := range all {
 		row := clientRow{
 			Address: x.Address, Host: x.Host, Program: x.Program, PID: x.PID, Version: x.Version,
-			MountPoint: x.MountPoint, Exact: unlessUTF8(x.MountPoint), KeyName: x.KeyName, KeyID: x.KeyID, Role: x.Role,
+			MountPoint: x.MountPoint, Exact: cli.UnlessUTF8(x.MountPoint), KeyName: x.KeyName, KeyID: x.KeyID,
+			Role:  x.Role,
 			Since: x.Since.Std().UTC(), Count: x.Count,
 		}
 		if x.LastRequest != 0 {
@@ -93,12 +95,12 @@ func clientsReportOf(all []client.ConnectedClient, unanswered map[eggs.NodeID]er
 	return r
 }
 
-// print prints the report, and returns a partlyError if it may be incomplete.
-func (r clientsReport) print(o *options) (err error) {
-	if o.json() {
-		err = printJSON(r)
+// print prints the report, and returns a cli.PartlyError if it may be incomplete.
+func (r clientsReport) print(o *cli.Options) (err error) {
+	if o.JSON() {
+		err = cli.PrintJSON(r)
 	} else {
-		err = r.printTable(stdout)
+		err = r.printTable(cli.Stdout)
 	}
 	if err != nil || len(r.Unanswered) == 0 {
 		return err
@@ -107,17 +109,17 @@ func (r clientsReport) print(o *options) (err error) {
 	for _, n := range r.Unanswered {
 		name := n.ID
 		if n.Host != "" {
-			name += " (" + quoted(n.Host) + ")"
+			name += " (" + cli.Quoted(n.Host) + ")"
 		}
 		missing = append(missing, fmt.Errorf("node %s did not list its clients: %s", name, n.Error))
 	}
-	return partlyError{errors.Join(missing...)}
+	return cli.Partly(errors.Join(missing...))
 }
 
 func (r clientsReport) printTable(out io.Writer) error {
-	w := newTable(out, "ADDRESS\tHOST\tPROGRAM\tVERSION\tKEY\tROLE\tSINCE\tLAST REQUEST\tMOUNT POINT")
+	w := cli.NewTable(out, "ADDRESS\tHOST\tPROGRAM\tVERSION\tKEY\tROLE\tSINCE\tLAST REQUEST\tMOUNT POINT")
 	for _, x := range r.Clients {
-		program, key, last := processCell(x.Program, uint32(x.PID)), cmp.Or(quoted(x.KeyName), "(cluster key)"), "-"
+		program, key, last := processCell(x.Program, uint32(x.PID)), cmp.Or(cli.Quoted(x.KeyName), "(cluster key)"), "-"
 		if x.Count > 1 {
 			program = display.Count(x.Count, "client")
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/membership"
@@ -18,18 +19,19 @@ import (
 	"eggsfs/wire"
 )
 
-func clusterCommand(o *options) *cobra.Command {
+func clusterCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "cluster", Short: "show or change cluster-wide settings", Args: args(cobra.NoArgs), Long: exitCodes,
+		Use: "cluster", Short: "show or change cluster-wide settings", Args: cli.Args(cobra.NoArgs),
+		Long: cli.ExitCodes,
 	}
 	get := &cobra.Command{
-		Use: "get", Short: "show the cluster settings", Args: args(cobra.NoArgs), Long: exitCodes,
+		Use: "get", Short: "show the cluster settings", Args: cli.Args(cobra.NoArgs), Long: cli.ExitCodes,
 		RunE: withMembers(o, func(_ context.Context, _ *client.Client, m *membership.View, _ []string) error {
 			return printCluster(o, m.Facts)
 		}),
 	}
 	set := &cobra.Command{
-		Use: "set KEY=VALUE…", Short: "change cluster settings", Args: args(cobra.MinimumNArgs(1)),
+		Use: "set KEY=VALUE…", Short: "change cluster settings", Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: `set changes cluster-wide settings; the nodes apply them in the background.
 
   replicas=N         voters per group (1, 3, 5 or 7), once there are enough nodes
@@ -40,7 +42,7 @@ Fewer replicas, a later rebuild and the end of a restore's hold are reported on 
 and need a confirmation on a terminal. After a restore, the first retire-after confirms it, and
 discards the old versions whose content is lost, as 'eggs gc --lost' does.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs cluster set replicas=5 retire-after=2h",
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *membership.View, a []string) error {
 			put, err := parseCluster(a)
@@ -50,17 +52,17 @@ discards the old versions whose content is lost, as 'eggs gc --lost' does.
 			if err := checkRebalanceSetting(m.Facts, put); err != nil {
 				return err
 			}
-			err = o.unprotect(ctx, clusterLosses(m.Facts, put, time.Now()), func() error {
+			err = o.Unprotect(ctx, clusterLosses(m.Facts, put, time.Now()), func() error {
 				_, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: put}})
 				return err
 			})
 			if err == nil && confirmsRestore(m.Facts, put) {
-				return o.finishRestore(ctx, c)
+				return finishRestore(ctx, o, c)
 			}
 			return err
 		}),
 	}
-	cmd.AddCommand(get, o.withYesFlag(set))
+	cmd.AddCommand(get, o.WithYesFlag(set))
 	return cmd
 }
 
@@ -77,10 +79,10 @@ func clusterLosses(f *wire.Facts, put *wire.PutCluster, now time.Time) (losses [
 			"backup may need")
 	case was > 0 && is < 0:
 		losses = append(losses, "the blocks of an offline disk are never rebuilt automatically, was after "+
-			durationInWords(was))
+			cli.DurationInWords(was))
 	case was > 0 && is > was:
 		losses = append(losses, fmt.Sprintf("the blocks of an offline disk are rebuilt after %s, was %s",
-			durationInWords(is), durationInWords(was)))
+			cli.DurationInWords(is), cli.DurationInWords(was)))
 	}
 	if confirmsRestore(f, put) {
 		losses = append(losses, "old versions whose content is lost are discarded")
@@ -92,7 +94,7 @@ func confirmsRestore(f *wire.Facts, put *wire.PutCluster) bool {
 	return put.RetireAfterNs != 0 && safety.RestoreUnconfirmed(f)
 }
 
-func printCluster(o *options, f *wire.Facts) error {
+func printCluster(o *cli.Options, f *wire.Facts) error {
 	after := display.Duration(safety.DefaultRetireAfter)
 	switch {
 	case f.RetireAfterNs < 0:
@@ -104,13 +106,13 @@ func printCluster(o *options, f *wire.Facts) error {
 	if f.NoRebalance || !rebalances(f) {
 		rebalance = "off"
 	}
-	if o.json() {
-		return printJSON(map[string]any{
+	if o.JSON() {
+		return cli.PrintJSON(map[string]any{
 			"cluster": eggs.ClusterID(f.Cluster).String(), "replicas": f.Replicas, "retire_after": after,
 			"rebalance": rebalance,
 		})
 	}
-	fmt.Fprintf(stdout, "cluster=%s\nreplicas=%d\nretire-after=%s\nrebalance=%s\n", eggs.ClusterID(f.Cluster),
+	fmt.Fprintf(cli.Stdout, "cluster=%s\nreplicas=%d\nretire-after=%s\nrebalance=%s\n", eggs.ClusterID(f.Cluster),
 		f.Replicas, after, rebalance)
 	return nil
 }
@@ -123,7 +125,7 @@ func parseCluster(list []string) (*wire.PutCluster, error) {
 		case "replicas":
 			n, err := strconv.Atoi(value)
 			if err != nil || n < 1 || n > 7 || n%2 == 0 {
-				return nil, usageError{fmt.Errorf("%s: must be 1, 3, 5 or 7; an even number adds no redundancy", s)}
+				return nil, cli.Usage(fmt.Errorf("%s: must be 1, 3, 5 or 7; an even number adds no redundancy", s))
 			}
 			put.Replicas = uint32(n)
 		case "retire-after":
@@ -133,10 +135,10 @@ func parseCluster(list []string) (*wire.PutCluster, error) {
 			}
 			d, err := units.ParseDuration(value)
 			if err != nil {
-				return nil, usageError{fmt.Errorf("%s: %w; retire-after=never turns it off", key, err)}
+				return nil, cli.Usage(fmt.Errorf("%s: %w; retire-after=never turns it off", key, err))
 			}
 			if d < time.Second {
-				return nil, usageError{fmt.Errorf("%s: must be a duration of at least 1s, such as 1h, or never", s)}
+				return nil, cli.Usage(fmt.Errorf("%s: must be a duration of at least 1s, such as 1h, or never", s))
 			}
 			put.RetireAfterNs = int64(d)
 		case "rebalance":
@@ -146,10 +148,10 @@ func parseCluster(list []string) (*wire.PutCluster, error) {
 			case "off":
 				put.Rebalance = wire.PutCluster_OFF
 			default:
-				return nil, usageError{fmt.Errorf("%s: must be on or off", s)}
+				return nil, cli.Usage(fmt.Errorf("%s: must be on or off", s))
 			}
 		default:
-			return nil, usageError{fmt.Errorf("%s: the keys are replicas, retire-after and rebalance", s)}
+			return nil, cli.Usage(fmt.Errorf("%s: the keys are replicas, retire-after and rebalance", s))
 		}
 	}
 	return put, nil

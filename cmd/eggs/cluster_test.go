@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	common "eggsfs/internal/testing/spellings"
 	"eggsfs/wire"
 )
 
@@ -26,4 +27,8 @@ func TestParseCluster(t *testing.T) {
 			t.Errorf("%s is taken", bad)
 		}
 	}
+	common.Durations.Check(t, "retire-after", func(text string) (time.Duration, error) {
+		put, err := parseCluster([]string{"retire-after=" + text})
+		return time.Duration(put.GetRetireAfterNs()), err
+	})
 }

@@ -1,12 +1,16 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"eggsfs/cmd/eggs/internal/cli"
+)
 
 // adminCommands configure, check and repair the cluster.
-func adminCommands(o *options) []*cobra.Command {
+func adminCommands(o *cli.Options) []*cobra.Command {
 	return []*cobra.Command{
 		nodeCommand(o), diskCommand(o), clusterCommand(o), policyCommand(o), gcCommand(o), checkCommand(o),
 		fsckCommand(o), scrubCommand(o), migrateCommand(o), rewriteCommand(o), backupCommand(o), restoreCommand(o),
-		volumeCommand(o), mirrorCommand(o), storeCommand(o), keyCommand(o), evictCommand(o),
+		volumeCommand(o), keyCommand(o), evictCommand(o),
 	}
 }

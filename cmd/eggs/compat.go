@@ -1,7 +1,5 @@
 package main
 
-// This file has what the commands do with nodes and clusters of older protocols.
-
 import (
 	"cmp"
 	"context"
@@ -10,6 +8,7 @@ import (
 	"io"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
@@ -32,8 +31,8 @@ func checkAddsDisks(node *wire.NodeFact) error {
 	if node.Protocol >= wire.AddDiskVersion {
 		return nil
 	}
-	return plainError{fmt.Sprintf("node %s is too old to add a disk while it runs: upgrade it, or restart it "+
-		"with the disk in its settings", eggs.NodeID(node.Id)), eggs.Unsupported}
+	return cli.Plain(fmt.Sprintf("node %s is too old to add a disk while it runs: upgrade it, or restart it "+
+		"with the disk in its settings", eggs.NodeID(node.Id)), eggs.Unsupported)
 }
 
 // printUncountedFiles stands in for the counts of unsafe files, which an old cluster does not have.
@@ -68,7 +67,8 @@ func oldMountsWarning(all []client.ConnectedClient) string {
 		switch {
 		case x.Protocol >= wire.VolumesVersion:
 		case x.MountPoint != "":
-			list += fmt.Sprintf("  %s on %s (pid %d)\n", quoted(x.MountPoint), quoted(cmp.Or(x.Host, x.Address)), x.PID)
+			list += fmt.Sprintf("  %s on %s (pid %d)\n", cli.Quoted(x.MountPoint),
+				cli.Quoted(cmp.Or(x.Host, x.Address)), x.PID)
 		case x.Program == "":
 			list += fmt.Sprintf("  a client at %s that does not say whether it is a mount\n", x.Address)
 		}
@@ -85,7 +85,7 @@ func whyNoClients(err error) string {
 	if errors.Is(err, eggs.Unsupported) {
 		return "it is older than protocol 7"
 	}
-	return userMessage(err)
+	return cli.UserMessage(err)
 }
 
 // explainLocalLocks explains the error of a cluster that keeps no registrations. Other errors are returned as they are.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -15,12 +17,12 @@ import (
 
 // typed runs a command line on a terminal with some input, and returns its exit code and standard error.
 func (s commandScript) typed(line, input string) (int, string) {
-	screen, tty := terminal(s.T)
+	screen, tty := clitest.Terminal(s.T)
 	_, err := screen.WriteString(input)
 	require.NoError(s, err)
 	defer func(in, out *os.File) { os.Stdin, os.Stderr = in, out }(os.Stdin, os.Stderr)
 	os.Stdin, os.Stderr = tty, tty
-	code := report(execute(s.Context(), append(strings.Fields(line), s.flags...)))
+	code := cli.Report(execute(s.Context(), append(strings.Fields(line), s.flags...)))
 	tty.Close()
 	shown, _ := io.ReadAll(screen) // it ends with EIO
 	return code, string(shown)
@@ -30,9 +32,9 @@ func (s commandScript) typed(line, input string) (int, string) {
 // declined twice. It must then still have the same loss to report, so it has changed nothing.
 func TestRemovedProtection(t *testing.T) {
 	s := newCommandScript(t)
-	s.run(exitOK, "mkdir /d /d/sub /d/own /e")
-	s.run(exitOK, "volume make /v snapshot=6m", "its retention is 6 minutes")
-	write(t, s.c, s.attr("/d").ID, "f", "text")
+	s.run(cli.ExitOK, "mkdir /d /d/sub /d/own /e")
+	s.run(cli.ExitOK, "volume make /v snapshot=6m", "its retention is 6 minutes")
+	clitest.Write(t, s.c, s.attr("/d").ID, "f", "text")
 	for _, x := range []struct {
 		line, want   string // without want, nothing is lost
 		onlyTerminal bool
@@ -68,7 +70,7 @@ func TestRemovedProtection(t *testing.T) {
 		{line: "volume remove /v", want: "neither the volume nor its deleted files can be undeleted"},
 	} {
 		if x.want == "" {
-			if code, shown := s.typed(x.line, "n\n"); code != exitOK {
+			if code, shown := s.typed(x.line, "n\n"); code != cli.ExitOK {
 				t.Fatalf("eggs %s: exit code %d; it printed\n%s", x.line, code, shown)
 			}
 			continue
@@ -76,19 +78,19 @@ func TestRemovedProtection(t *testing.T) {
 		for _, no := range []string{"\n", "\x04"} {
 			code, shown := s.typed(x.line, no)
 			before, after, _ := strings.Cut(shown, "[y/N]")
-			if code != exitFailure || !strings.Contains(before, x.want) || !strings.Contains(after, "not confirmed") {
+			if code != cli.ExitFailure || !strings.Contains(before, x.want) || !strings.Contains(after, "not confirmed") {
 				t.Errorf("eggs %s: exit code %d; it printed\n%s\nwant %q", x.line, code, shown, x.want)
 			}
 		}
 		if x.onlyTerminal {
 			x.want = ""
 		}
-		s.run(exitOK, x.line, x.want)
+		s.run(cli.ExitOK, x.line, x.want)
 	}
 	s.typed("policy set /e snapshot=2h", "y\n")
-	s.run(exitOK, "policy set /e snapshot=2h", "the retention stays 2 hours")
+	s.run(cli.ExitOK, "policy set /e snapshot=2h", "the retention stays 2 hours")
 	s.typed("policy set --yes /e snapshot=1h", "n\n")
-	s.run(exitOK, "policy set /e snapshot=6mo", "becomes 180 days, was 1 hour")
+	s.run(cli.ExitOK, "policy set /e snapshot=6mo", "becomes 180 days, was 1 hour")
 
 	_, err := s.c.PreviewPolicy(t.Context(), s.attr("/e").ID, nil, client.TagSnapshot)
 	require.NoError(t, err)

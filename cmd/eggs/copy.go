@@ -11,6 +11,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/internal/display"
 )
@@ -44,20 +45,20 @@ func (f *copyFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.verify, "verify", false, "compare the copy with its source afterwards")
 	flags.BoolVar(&f.delete, "delete", false, "remove the names that only the destination has")
 	flags.Func("exclude", "leave out the names that match `PATTERN`; may be repeated", f.exclude.Add)
-	addDryRunFlag(flags, &f.dryRun, "list what --delete would remove, and change nothing")
+	cli.AddDryRunFlag(flags, &f.dryRun, "list what --delete would remove, and change nothing")
 }
 
 // check refuses flags that don't fit each other or the arguments. keeps: a flag forbids replacing files.
 func (f copyFlags) check(command string, arguments []string, keeps bool) error {
 	switch {
 	case f.dryRun && !f.delete:
-		return usageError{fmt.Errorf("%s: --dry-run needs --delete", command)}
+		return cli.Usage(fmt.Errorf("%s: --dry-run needs --delete", command))
 	case len(f.exclude) > 0 && !f.recursive:
-		return usageError{fmt.Errorf("%s: --exclude needs -r", command)}
+		return cli.Usage(fmt.Errorf("%s: --exclude needs -r", command))
 	case f.delete && (!f.recursive || len(arguments) != 2):
-		return usageError{fmt.Errorf("%s: --delete needs -r and exactly one source directory", command)}
+		return cli.Usage(fmt.Errorf("%s: --delete needs -r and exactly one source directory", command))
 	case f.delete && keeps:
-		return usageError{fmt.Errorf("%s: --delete cannot be combined with a flag that keeps existing files", command)}
+		return cli.Usage(fmt.Errorf("%s: --delete cannot be combined with a flag that keeps existing files", command))
 	}
 	return nil
 }
@@ -86,7 +87,7 @@ func (f copyFlags) isStream(sources int) bool {
 
 // copyOptions returns the options of a copy. For --verify it opens a second client, which done closes, and in which it
 // reads the sources as of at.
-func (o *options) copyOptions(ctx context.Context, f copyFlags, sources []string, at atFlag) (
+func copyOptions(ctx context.Context, o *cli.Options, f copyFlags, sources []string, at cli.AtFlag) (
 	opts transfer.Options, done func(), err error,
 ) {
 	opts = transfer.Options{
@@ -96,47 +97,47 @@ func (o *options) copyOptions(ctx context.Context, f copyFlags, sources []string
 	if !f.verify {
 		return opts, func() {}, nil
 	}
-	c, err := o.open(ctx)
+	c, err := o.Open(ctx)
 	if err != nil {
 		return opts, nil, err
 	}
-	if opts.VerifyWith, err = at.tree(ctx, c, sources...); err != nil {
+	if opts.VerifyWith, err = at.Tree(ctx, c, sources...); err != nil {
 		c.Close()
 		return opts, nil, err
 	}
-	return opts, func() { closeClient(c) }, nil
+	return opts, func() { cli.CloseClient(c) }, nil
 }
 
 // putAll copies local sources to p: into it if it is a directory, else as it.
-func (o *options) putAll(
-	ctx context.Context, c *client.Client, sources []string, p string, exclusive bool, f copyFlags,
+func putAll(
+	ctx context.Context, o *cli.Options, c *client.Client, sources []string, p string, exclusive bool, f copyFlags,
 ) error {
 	put, err := transfer.NewPut(ctx, c, sources, p, exclusive)
 	if err != nil {
 		return err
 	}
-	opts, done, err := o.copyOptions(ctx, f, sources, atFlag{})
+	opts, done, err := copyOptions(ctx, o, f, sources, cli.AtFlag{})
 	if err != nil {
 		return err
 	}
 	defer done()
-	put.Options, put.Count = opts, o.onTerminal() && !f.dryRun
-	put.AwaitDir = o.awaitDirs(ctx, c, sources...)
-	early, err := o.runCopy(ctx, f, len(sources), put.Run)
+	put.Options, put.Count = opts, o.OnTerminal() && !f.dryRun
+	put.AwaitDir = o.AwaitDirs(ctx, c, sources...)
+	early, err := runCopy(ctx, o, f, len(sources), put.Run)
 	if early {
-		o.sayHowToResume("put", f, sources, p, put.IntoDir)
+		sayHowToResume(o, "put", f, sources, p, put.IntoDir)
 	}
 	return err
 }
 
 // getAll copies sources to local: into it if it is a directory, else as it.
-func (o *options) getAll(
-	ctx context.Context, c *client.Client, at atFlag, sources []string, local string, f copyFlags,
+func getAll(
+	ctx context.Context, o *cli.Options, c *client.Client, at cli.AtFlag, sources []string, local string, f copyFlags,
 ) error {
 	if local == "-" {
-		return usageError{errors.New("get: only one file can go to standard output: 'eggs cat' takes several")}
+		return cli.Usage(errors.New("get: only one file can go to standard output: 'eggs cat' takes several"))
 	}
-	tree, err := at.tree(ctx, c, sources...)
+	tree, err := at.Tree(ctx, c, sources...)
 	if err != nil {
 		return err
 	}
@@ -144,65 +145,66 @@ func (o *options) getAll(
 	if err != nil {
 		return err
 	}
-	opts, done, err := o.copyOptions(ctx, f, sources, at)
+	opts, done, err := copyOptions(ctx, o, f, sources, at)
 	if err != nil {
 		return err
 	}
 	defer done()
 	get.Options = opts
-	get.AwaitDir = o.awaitDirs(ctx, c, local)
-	early, err := o.runCopy(ctx, f, len(sources), get.Run)
+	get.AwaitDir = o.AwaitDirs(ctx, c, local)
+	early, err := runCopy(ctx, o, f, len(sources), get.Run)
 	if early && !errors.Is(err, client.ErrSnapshotRemoved) {
 		command := "get"
-		if at != (atFlag{}) {
+		if at != (cli.AtFlag{}) {
 			command += " --at " + display.ShellWord(at.String())
 		}
-		o.sayHowToResume(command, f, sources, local, get.IntoDir)
+		sayHowToResume(o, command, f, sources, local, get.IntoDir)
 	}
 	return err
 }
 
 // runCopy runs a copy of so many sources, and prints its progress and its errors. It also reports whether the copy
 // ended early.
-func (o *options) runCopy(
-	ctx context.Context, f copyFlags, sources int, run func(context.Context, transfer.Reporter) (missing []error),
+func runCopy(
+	ctx context.Context, o *cli.Options, f copyFlags, sources int,
+	run func(context.Context, transfer.Reporter) (missing []error),
 ) (early bool, err error) {
 	if f.dryRun {
-		return false, o.listDeletions(ctx, run)
+		return false, listDeletions(ctx, o, run)
 	}
-	shown := newTally(o)
-	ctx, failed := failuresIn(ctx)
-	if shown.bars != nil {
-		failed.out = shown.bars
+	shown := cli.NewTally(o)
+	ctx, failed := cli.FailuresIn(ctx)
+	if shown.Bars != nil {
+		failed.Out = shown.Bars
 	}
-	surplus := &surplusNames{removed: f.delete, print: failed.print}
+	surplus := &surplusNames{removed: f.delete, print: failed.Print}
 	leftOut := func(p string) {
-		if !o.quiet && !o.json() {
-			failed.print(quoted(p) + ": left out, since it is a socket, pipe or device")
+		if !o.Quiet && !o.JSON() {
+			failed.Print(cli.Quoted(p) + ": left out, since it is a socket, pipe or device")
 		}
 	}
 	var excluded atomic.Int64
 	missing := run(ctx, transfer.Reporter{
 		Failures: failed, Progress: shown, Surplus: surplus.add, LeftOut: leftOut, Excluded: func() { excluded.Add(1) },
 	})
-	shown.stop()
+	shown.Stop()
 	if len(f.exclude) > 0 {
-		o.say("--exclude has left out %s", display.Count(excluded.Load(), "name"))
+		o.Say("--exclude has left out %s", display.Count(excluded.Load(), "name"))
 	}
 	surplus.summarize(o)
 	early = failed.Ended(ctx) // before end, which cancels ctx
-	return early, failed.end(ctx, sources, missing)
+	return early, failed.End(ctx, sources, missing)
 }
 
 // sayHowToResume prints how to resume an interrupted copy. If there was no directory at to before, there is one now,
 // and the same command would copy into that.
-func (o *options) sayHowToResume(command string, f copyFlags, sources []string, to string, into bool) {
+func sayHowToResume(o *cli.Options, command string, f copyFlags, sources []string, to string, into bool) {
 	if into || !f.recursive || len(sources) > 1 || transfer.OnlyContent(sources[0]) {
-		o.say("the same command again copies what is missing")
+		o.Say("the same command again copies what is missing")
 		return
 	}
 	f.exclude = f.exclude.ForNewName(sources[0])
 	command = strings.Join(append([]string{command, "-r"}, f.words()...), " ")
-	o.say("what is missing is copied by: eggs %s %s %s", command,
+	o.Say("what is missing is copied by: eggs %s %s %s", command,
 		display.ShellWord(strings.TrimRight(sources[0], "/")+"/."), display.ShellWord(to))
 }

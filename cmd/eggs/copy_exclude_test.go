@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
@@ -51,16 +52,16 @@ func TestExcludeAsRsync(t *testing.T) {
 			if out, err := exec.Command("rsync", strings.Fields(flags+" "+src+from+" "+want)...).CombinedOutput(); err != nil {
 				t.Fatalf("rsync: %v: %s", err, out)
 			}
-			s.run(exitOK, "put -r "+src+"/src /src")
+			s.run(cli.ExitOK, "put -r "+src+"/src /src")
 			for command, line := range map[string]string{"put": src + from + " /put", "cp": from + " /cp", "get": from} {
 				got := localTree(t, before)
 				if command == "get" {
-					s.run(exitOK, "get --verify "+flags+" "+line+" "+got, "--exclude has left out")
+					s.run(cli.ExitOK, "get --verify "+flags+" "+line+" "+got, "--exclude has left out")
 				} else {
-					s.run(exitOK, "put -r "+got+" /"+command)
-					s.run(exitOK, command+" --verify "+flags+" "+line, "--exclude has left out")
+					s.run(cli.ExitOK, "put -r "+got+" /"+command)
+					s.run(cli.ExitOK, command+" --verify "+flags+" "+line, "--exclude has left out")
 					got = t.TempDir()
-					s.run(exitOK, "get -r /"+command+"/. "+got)
+					s.run(cli.ExitOK, "get -r /"+command+"/. "+got)
 				}
 				if got, want := namesBelow(t, got), namesBelow(t, want); !slices.Equal(got, want) {
 					t.Errorf("%s %s %s leaves\n%v\nand rsync\n%v", command, flags, from, got, want)
@@ -76,7 +77,7 @@ func TestExcludeInNewNameAsRsync(t *testing.T) {
 	needs.Programs(t, "rsync")
 	s := newCommandScript(t)
 	src := localTree(t, "proj/a proj/secrets/k proj/sub/secrets/k proj/sub/gen/x proj/sub/b proj/p/x") + "/proj"
-	s.run(exitOK, "put -r "+src+" /proj")
+	s.run(cli.ExitOK, "put -r "+src+" /proj")
 	for i, pattern := range []string{
 		"proj/secrets", "*/secrets", "p*/sub/gen/", "proj/a/", "proj/*/secrets", "sub/gen", "other/secrets", "/*/a",
 	} {
@@ -92,10 +93,10 @@ func TestExcludeInNewNameAsRsync(t *testing.T) {
 				line := fmt.Sprintf("%s -r --verify --exclude %s %s%s ", command, pattern, from, suffix)
 				got, to := t.TempDir()+"/new", fmt.Sprint("/", command, i, "-", j)
 				if command == "get" {
-					s.run(exitOK, line+got)
+					s.run(cli.ExitOK, line+got)
 				} else {
-					s.run(exitOK, line+to)
-					s.run(exitOK, "get -r "+to+" "+got)
+					s.run(cli.ExitOK, line+to)
+					s.run(cli.ExitOK, "get -r "+to+" "+got)
 				}
 				if got, want := namesBelow(t, got), namesBelow(t, want+below); !slices.Equal(got, want) {
 					t.Errorf("%sleaves\n%v\nand rsync\n%v", line, got, want)
@@ -103,27 +104,20 @@ func TestExcludeInNewNameAsRsync(t *testing.T) {
 			}
 		}
 	}
-	s.run(exitOK, "cp -r --exclude p* /proj /single")
-	s.run(exitOK, "stat /single/a")
+	s.run(cli.ExitOK, "cp -r --exclude p* /proj /single")
+	s.run(cli.ExitOK, "stat /single/a")
 }
 
 func TestExcludeGuards(t *testing.T) {
 	s := newCommandScript(t)
 	share := localTree(t, ".snapshot/hourly/f f d/.snapshot/f")
-	s.run(exitOK, "put -r --verify --exclude .snapshot "+share+" /share", "has left out 2 names")
-	s.run(exitFailure, "put -r --delete --exclude .snapshot "+localTree(t, ".snapshot/f")+"/. /share", "is empty")
-	s.run(exitOK, "stat /share/f")
-	s.run(exitFailure, "put -r --delete --exclude /f "+share+" /share", "matches nothing")
-	s.run(exitFailure, "cp -r --exclude /share/d /share /new", "leave that out")
-	s.run(exitUsage, "put --exclude x "+share+"/f /f", "needs -r")
+	s.run(cli.ExitOK, "put -r --verify --exclude .snapshot "+share+" /share", "has left out 2 names")
+	s.run(cli.ExitFailure, "put -r --delete --exclude .snapshot "+localTree(t, ".snapshot/f")+"/. /share", "is empty")
+	s.run(cli.ExitOK, "stat /share/f")
+	s.run(cli.ExitFailure, "put -r --delete --exclude /f "+share+" /share", "matches nothing")
+	s.run(cli.ExitFailure, "cp -r --exclude /share/d /share /new", "leave that out")
+	s.run(cli.ExitUsage, "put --exclude x "+share+"/f /f", "needs -r")
 	for _, pattern := range []string{"/", "a/**", "[[:digit:]]", "./a", "a//b", "[a"} {
-		s.run(exitUsage, "cp -r /share /new --exclude "+pattern, "--exclude")
-	}
-	out := captureOutput(t, func() {
-		flags := copyFlags{recursive: true, exclude: []string{"*.o", "a/x"}}
-		(&options{}).sayHowToResume("put", flags, []string{"a"}, "/b", false)
-	})
-	if !strings.Contains(out, "eggs put -r --exclude '*.o' --exclude a/x --exclude /x a/. /b") {
-		t.Errorf("the command to resume: %s", out)
+		s.run(cli.ExitUsage, "cp -r /share /new --exclude "+pattern, "--exclude")
 	}
 }

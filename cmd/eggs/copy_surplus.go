@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/internal/display"
 )
@@ -24,24 +25,24 @@ type surplusNames struct {
 func (s *surplusNames) add(p string) {
 	n := s.count.Add(1)
 	if !s.removed && n <= surplusShown {
-		s.print("eggs: warning: " + quoted(p) + ": only the destination has it")
+		s.print("eggs: warning: " + cli.Quoted(p) + ": only the destination has it")
 	}
 }
 
-func (s *surplusNames) summarize(o *options) {
+func (s *surplusNames) summarize(o *cli.Options) {
 	switch n := s.count.Load(); {
 	case n == 0:
 	case s.removed:
-		o.say("removed %s that only the destination had", display.Count(n, "name"))
+		o.Say("removed %s that only the destination had", display.Count(n, "name"))
 	default:
-		o.warn("warning: the destination has %s that the source lacks: --delete --dry-run lists what --delete "+
+		o.Warn("warning: the destination has %s that the source lacks: --delete --dry-run lists what --delete "+
 			"would remove", display.Count(n, "name"))
 	}
 }
 
 // listDeletions runs a copy with --delete and --dry-run, and prints a line or a JSON object for each name.
-func (o *options) listDeletions(ctx context.Context, run func(context.Context, transfer.Reporter) []error) error {
-	ctx, failed := failuresIn(ctx)
+func listDeletions(ctx context.Context, o *cli.Options, run func(context.Context, transfer.Reporter) []error) error {
+	ctx, failed := cli.FailuresIn(ctx)
 	var mu sync.Mutex
 	var count int64
 	var unprinted error
@@ -51,16 +52,16 @@ func (o *options) listDeletions(ctx context.Context, run func(context.Context, t
 		count++
 		switch {
 		case unprinted != nil:
-		case o.json():
-			unprinted = printJSONLine(fieldOf(p))
+		case o.JSON():
+			unprinted = cli.PrintJSONLine(cli.FieldOf(p))
 		default:
-			_, unprinted = fmt.Fprintln(stdout, printed(p))
+			_, unprinted = fmt.Fprintln(cli.Stdout, cli.Printed(p))
 		}
 	}
 	missing := run(ctx, transfer.Reporter{Failures: failed, Progress: uncounted{}, Surplus: list})
-	err := cmp.Or(failed.end(ctx, 1, missing), unprinted)
+	err := cmp.Or(failed.End(ctx, 1, missing), unprinted)
 	if err == nil {
-		o.say("--delete would remove %s", display.Count(count, "name"))
+		o.Say("--delete would remove %s", display.Count(count, "name"))
 	}
 	return err
 }

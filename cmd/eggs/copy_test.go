@@ -5,24 +5,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"sort"
 	"strings"
-	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
+
+// A probe would make the mounts of other tests busy when they are unmounted.
+func init() { cli.MountTable = os.DevNull }
 
 // TestCopyContinuesAfterErrors: what can't be copied is reported and skipped, the rest is copied, and nothing is
 // replaced by another kind.
@@ -52,12 +54,12 @@ func TestCopyContinuesAfterErrors(t *testing.T) {
 			t.Errorf("it does not say %s", want)
 		}
 	}
-	if a, err := c.Walk(t.Context(), "/src/g"); code != exitPartly || err != nil || a.Symlink != "" {
+	if a, err := c.Walk(t.Context(), "/src/g"); code != cli.ExitPartly || err != nil || a.Symlink != "" {
 		t.Errorf("exit code %d, %v, %v; it said\n%s", code, a, err, out)
 	}
 	require.NoError(t, errors.Join(os.MkdirAll(dir+"/out/src/dir", 0o755), os.Symlink(dir, dir+"/out/src/file")))
 	code, out = run("get -r /src /no LOCAL/out")
-	if st, err := os.Lstat(dir + "/out/src/g"); code != exitPartly || err != nil || !st.Mode().IsRegular() {
+	if st, err := os.Lstat(dir + "/out/src/g"); code != cli.ExitPartly || err != nil || !st.Mode().IsRegular() {
 		t.Errorf("exit code %d, %v; it said\n%s", code, err, out)
 	}
 	for _, want := range []string{
@@ -68,7 +70,7 @@ func TestCopyContinuesAfterErrors(t *testing.T) {
 			t.Errorf("it does not say %s", want)
 		}
 	}
-	if code, out := run("put -r LOCAL/src /src/dir"); code != exitFailure || out != "eggs: /src/dir: not a directory\n" {
+	if code, out := run("put -r LOCAL/src /src/dir"); code != cli.ExitFailure || out != "eggs: /src/dir: not a directory\n" {
 		t.Errorf("a copy of nothing has exit code %d; it said\n%s", code, out)
 	}
 	for line, want := range map[string]string{
@@ -99,18 +101,18 @@ func TestCopyFlags(t *testing.T) {
 		code int
 		says string
 	}{
-		{"put --preserve --verify f /", exitOK, ""},
-		{"cp --preserve --verify /f /g", exitOK, ""},
-		{"get --preserve --verify /g g", exitOK, ""},
-		{"put --verify f /plain", exitOK, ""},
-		{"put --preserve --verify linked other pipe /", exitOK, ""},
-		{"put --preserve linked /l", exitPartly, "eggs: /l: not preserved: link count (the source has 2 names"},
-		{"put --preserve --exclusive f /", exitFailure, "eggs: /f: exists already"},
-		{"put --preserve d /", exitFailure, "give -r to copy it"},
-		{"put --verify - /x", exitUsage, "--verify needs a file, not standard input"},
-		{"put --verify pipe /x", exitFailure, "pipe: not a regular file"},
-		{"get --preserve /f -", exitUsage, "--preserve needs a file, not standard output"},
-		{"get --verify /f pipe", exitFailure, "pipe: not a regular file"},
+		{"put --preserve --verify f /", cli.ExitOK, ""},
+		{"cp --preserve --verify /f /g", cli.ExitOK, ""},
+		{"get --preserve --verify /g g", cli.ExitOK, ""},
+		{"put --verify f /plain", cli.ExitOK, ""},
+		{"put --preserve --verify linked other pipe /", cli.ExitOK, ""},
+		{"put --preserve linked /l", cli.ExitPartly, "eggs: /l: not preserved: link count (the source has 2 names"},
+		{"put --preserve --exclusive f /", cli.ExitFailure, "eggs: /f: exists already"},
+		{"put --preserve d /", cli.ExitFailure, "give -r to copy it"},
+		{"put --verify - /x", cli.ExitUsage, "--verify needs a file, not standard input"},
+		{"put --verify pipe /x", cli.ExitFailure, "pipe: not a regular file"},
+		{"get --preserve /f -", cli.ExitUsage, "--preserve needs a file, not standard output"},
+		{"get --verify /f pipe", cli.ExitFailure, "pipe: not a regular file"},
 	} {
 		code, out := runCommand(t, append(strings.Fields(x.line), "--cluster", w.Nodes[0].Addr, "--key-file", key))
 		if code != x.code || !strings.Contains(out, x.says) || x.says == "" && out != "" {
@@ -124,7 +126,7 @@ func TestCopyFlags(t *testing.T) {
 
 // TestInterruptedCopy: a copy that is interrupted leaves whole files only, and the next one adds the others.
 func TestInterruptedCopy(t *testing.T) {
-	c, o, src := memcluster.New(t, memcluster.Config{}).Client(), &options{quiet: true}, t.TempDir()
+	c, o, src := memcluster.New(t, memcluster.Config{}).Client(), &cli.Options{Quiet: true}, t.TempDir()
 	for i := range 200 {
 		require.NoError(t, os.WriteFile(filepath.Join(src, fmt.Sprint(i)), make([]byte, 20<<10), 0o644))
 	}
@@ -143,7 +145,7 @@ func TestInterruptedCopy(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- o.putAll(ctx, c, []string{src + "/."}, "/d", false, copyFlags{recursive: true}) }()
+	go func() { done <- putAll(ctx, o, c, []string{src + "/."}, "/d", false, copyFlags{recursive: true}) }()
 	for there() == 0 && len(done) == 0 { // each call waits for the cluster's answer
 	}
 	cancel()
@@ -151,33 +153,15 @@ func TestInterruptedCopy(t *testing.T) {
 		t.Error(err)
 	}
 	there()
-	if err := o.putAll(t.Context(), c, []string{src + "/."}, "/d", false, copyFlags{recursive: true}); err != nil || there() != 200 {
+	if err := putAll(t.Context(), o, c, []string{src + "/."}, "/d", false, copyFlags{recursive: true}); err != nil || there() != 200 {
 		t.Errorf("the next copy: %v; %d files", err, there())
 	}
-}
-
-// TestCopyEndsEarly: a copy ends early only if the remaining files would fail too.
-func TestCopyEndsEarly(t *testing.T) {
-	silent := eggs.E("", eggs.Unavailable, "")
-	for say, x := range map[string]struct {
-		errs []error
-		ends bool
-	}{
-		"some files":      {[]error{eggs.NotExist, fs.ErrPermission, eggs.Corrupt}, false},
-		"a full disk":     {[]error{fmt.Errorf("write: %w", syscall.ENOSPC)}, true},
-		"a full cluster":  {[]error{eggs.NoSpace}, true},
-		"no disks":        {slices.Repeat([]error{eggs.BadDisk}, maxUnreachable), true},
-		"a dead cluster":  {slices.Repeat([]error{silent}, maxUnreachable), true},
-		"some dead nodes": {slices.Repeat(append(slices.Repeat([]error{silent}, maxUnreachable-1), nil), 3), false},
-	} {
-		ctx, f := failuresIn(t.Context())
-		f.out = io.Discard
-		for _, err := range x.errs {
-			f.Add(ctx, err)
-		}
-		if ends := f.Ended(ctx); ends != x.ends || exitCode(f.end(ctx, 1, nil)) == exitOK {
-			t.Errorf("%s: the copy ends: %v", say, ends)
-		}
+	out := clitest.CaptureOutput(t, func() {
+		flags := copyFlags{recursive: true, exclude: []string{"*.o", "a/x"}}
+		sayHowToResume(&cli.Options{}, "put", flags, []string{"a"}, "/b", false)
+	})
+	if !strings.Contains(out, "eggs put -r --exclude '*.o' --exclude a/x --exclude /x a/. /b") {
+		t.Errorf("the command to resume: %s", out)
 	}
 }
 

@@ -6,15 +6,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/transfer"
 )
 
-func cpCommand(o *options) *cobra.Command {
+func cpCommand(o *cli.Options) *cobra.Command {
 	var noReplace bool
 	var flags copyFlags
-	var at atFlag
+	var at cli.AtFlag
 	cmd := &cobra.Command{
-		Use: "cp FROM… TO", Short: "copy files within the file system", Args: args(cobra.MinimumNArgs(2)),
+		Use: "cp FROM… TO", Short: "copy files within the file system", Args: cli.Args(cobra.MinimumNArgs(2)),
 		Long: `cp copies FROM to TO, or into it if TO is a directory. A copy shares the blocks of its
 original, so no content is sent, unless its directory asks for more parity or another storage
 class, or it leaves a volume that has the limit stored. Each file appears atomically; a file
@@ -25,30 +26,30 @@ it copies directories, symlinks and special files, but no policies or quotas. DI
 contents of DIR, without DIR itself. Errors are reported, and the copy continues. The name
 .snapshot is reserved: such an entry is reported and left out.
 
-` + copyHelp + "\n\n" + atHelp + "\n\n" + exitCodes,
+` + copyHelp + "\n\n" + cli.AtHelp + "\n\n" + cli.ExitCodes,
 		Example: "  eggs cp -r /runs/42/checkpoint /models/best",
 		PreRunE: func(_ *cobra.Command, a []string) error { return flags.check("cp", a, noReplace) },
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			last := len(a) - 1
-			from, err := at.tree(ctx, c, a[:last]...)
+			from, err := at.Tree(ctx, c, a[:last]...)
 			if err != nil {
 				return err
 			}
-			opts, done, err := o.copyOptions(ctx, flags, a[:last], atFlag{})
+			opts, done, err := copyOptions(ctx, o, flags, a[:last], cli.AtFlag{})
 			if err != nil {
 				return err
 			}
 			defer done()
 			clone := transfer.NewClone(c, a[:last], a[last], flags.recursive, noReplace)
-			if clone.Options = opts; at != (atFlag{}) {
+			if clone.Options = opts; at != (cli.AtFlag{}) {
 				clone.Past = from
 			}
-			_, err = o.runCopy(ctx, flags, last, clone.Run)
+			_, err = runCopy(ctx, o, flags, last, clone.Run)
 			return err
 		}),
 	}
 	cmd.Flags().BoolVarP(&noReplace, "no-replace", "n", false, "fail for a file that exists")
 	flags.add(cmd.Flags())
-	at.addFlag(cmd.Flags())
+	at.AddFlag(cmd.Flags())
 	return cmd
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/procs"
@@ -33,7 +34,7 @@ const (
 )
 
 type devCluster struct {
-	o     *options
+	o     *cli.Options
 	nodes int
 	data  string
 	temp  bool // the data is removed at the end
@@ -51,10 +52,10 @@ type devCluster struct {
 	gateway *devS3 // nil: none runs
 }
 
-func devCommand(o *options) *cobra.Command {
+func devCommand(o *cli.Options) *cobra.Command {
 	d := &devCluster{o: o}
 	cmd := &cobra.Command{
-		Use: "dev", Short: "run a local development cluster until Ctrl-C", Args: args(cobra.NoArgs),
+		Use: "dev", Short: "run a local development cluster until Ctrl-C", Args: cli.Args(cobra.NoArgs),
 		Long: `dev starts real nodes on loopback, optionally mounts the file system, prints commands
 to try, and stops everything on Ctrl-C. With --data the data is kept, and the next
 'eggs dev' with the same --data reuses it.
@@ -67,7 +68,7 @@ the remedy when a program first fails to modify a write-once file in a directory
 Exit codes: 0 stopped, 1 failure, 2 usage.`,
 		Example: "  eggs dev --nodes 3 --mount /tmp/mnt --changeable work",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := refuseFlags(cmd, "here: see --port and --data", "cluster", "key-file"); err != nil {
+			if err := cli.RefuseFlags(cmd, "here: see --port and --data", "cluster", "key-file"); err != nil {
 				return err
 			}
 			if cmd.Flags().Changed("changeable") {
@@ -93,7 +94,7 @@ Exit codes: 0 stopped, 1 failure, 2 usage.`,
 
 func (d *devCluster) run(ctx context.Context) (err error) {
 	if d.nodes < 1 || d.nodes > devMaxNodes {
-		return usageError{fmt.Errorf("--nodes %d: must be 1 to %d", d.nodes, devMaxNodes)}
+		return cli.Usage(fmt.Errorf("--nodes %d: must be 1 to %d", d.nodes, devMaxNodes))
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -133,7 +134,7 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 	if err := d.waitReady(ctx); err != nil {
 		return err
 	}
-	d.o.say("%s ready after %s", display.Count(d.nodes, "node"), time.Since(begin).Round(10*time.Millisecond))
+	d.o.Say("%s ready after %s", display.Count(d.nodes, "node"), time.Since(begin).Round(10*time.Millisecond))
 	if err := d.ownRoot(ctx); err != nil {
 		return err
 	}
@@ -155,7 +156,7 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 	if layout != nil {
 		d.describe(layout)
 	} else {
-		d.o.say("by default, files are %s", filesPolicyInWords(eggs.FilesPolicy{}, d.command(), "/"))
+		d.o.Say("by default, files are %s", filesPolicyInWords(eggs.FilesPolicy{}, d.command(), "/"))
 	}
 	d.advise()
 	return d.watch(ctx)
@@ -226,8 +227,8 @@ func (d *devCluster) waitReady(ctx context.Context) error {
 
 // open connects to this cluster, whichever one the user's settings name.
 func (d *devCluster) open(ctx context.Context) (*client.Client, error) {
-	o := options{cluster: d.addr(0), keyFile: d.key(), timeout: d.o.timeout, quiet: d.o.quiet}
-	return o.open(ctx)
+	o := cli.Options{Cluster: d.addr(0), KeyFile: d.key(), Timeout: d.o.Timeout, Quiet: d.o.Quiet}
+	return o.Open(ctx)
 }
 
 // ownRoot gives "/" to the user who started the cluster, so that a non-root user can write to it through a mount.
@@ -293,7 +294,7 @@ func (d *devCluster) unmount() error {
 	_, err := os.Stat(filepath.Join(d.mount, "probe"))
 	if killed := errors.Is(err, syscall.ENOTCONN); killed && syscall.Unmount(d.mount, syscall.MNT_DETACH) != nil {
 		if out, err := exec.Command("fusermount3", "-uz", d.mount).CombinedOutput(); err != nil {
-			d.o.say("cannot remove the dead mount at %s: %v: %s", d.mount, err, out)
+			d.o.Say("cannot remove the dead mount at %s: %v: %s", d.mount, err, out)
 		}
 	}
 	if err := d.daemon.Err(); err != nil {
@@ -305,31 +306,31 @@ func (d *devCluster) unmount() error {
 // command returns the start of an eggs command for this cluster, to be pasted into a shell.
 func (d *devCluster) command() string {
 	flags := ""
-	if d.port != devFirstPort || d.o.cluster != d.addr(0) { // a variable or the settings file may name another cluster
+	if d.port != devFirstPort || d.o.Cluster != d.addr(0) { // a variable or the settings file may name another cluster
 		flags = " --cluster " + d.addr(0)
 	}
 	return display.ShellWord(filepath.Join(d.bin, "eggs")) + " --key-file " + display.ShellWord(d.key()) + flags
 }
 
 func (d *devCluster) advise() {
-	d.o.say("")
+	d.o.Say("")
 	if d.mount != "" {
-		d.o.say("  files         cp -a /usr/share/doc %[1]s/ && ls %[1]s/doc | head", display.ShellWord(d.mount))
+		d.o.Say("  files         cp -a /usr/share/doc %[1]s/ && ls %[1]s/doc | head", display.ShellWord(d.mount))
 	}
 	if d.gateway != nil {
-		d.gateway.advise(d.o.say)
+		d.gateway.advise(d.o.Say)
 	}
-	d.o.say("  status        %s status", d.command())
-	d.o.say("  status page   http://127.0.0.1:%d/", d.web)
+	d.o.Say("  status        %s status", d.command())
+	d.o.Say("  status page   http://127.0.0.1:%d/", d.web)
 	if d.nodes >= 3 {
-		d.o.say("  break it      kill -9 %d    (kills a node; the cluster keeps working)", d.procs[d.nodes-1].PID())
+		d.o.Say("  break it      kill -9 %d    (kills a node; the cluster keeps working)", d.procs[d.nodes-1].PID())
 	}
-	d.o.say("")
+	d.o.Say("")
 	if d.temp {
-		d.o.say("Ctrl-C stops everything, and removes the data in %s.", d.data)
+		d.o.Say("Ctrl-C stops everything, and removes the data in %s.", d.data)
 		return
 	}
-	d.o.say("Ctrl-C stops everything; the data stays in %s.", d.data)
+	d.o.Say("Ctrl-C stops everything; the data stays in %s.", d.data)
 }
 
 // watch waits for Ctrl-C; it reports a node that exits, and the others keep running.
@@ -353,22 +354,22 @@ func (d *devCluster) watch(ctx context.Context) error {
 	for left := len(d.procs); left > 0; {
 		select {
 		case <-ctx.Done():
-			d.o.say("stopping")
+			d.o.Say("stopping")
 			return nil
 		case <-poll:
 			if err := d.relayAdvice(&advice); err != nil {
 				poll = nil
-				d.o.say("cannot show the mount's advice any longer: %v", err)
+				d.o.Say("cannot show the mount's advice any longer: %v", err)
 			}
 		case <-mount:
 			mount = nil
-			d.o.say("the mount at %s ended; the nodes keep running. Its log: %s", d.mount, d.mountLog())
+			d.o.Say("the mount at %s ended; the nodes keep running. Its log: %s", d.mount, d.mountLog())
 		case <-gateway:
 			gateway = nil
-			d.o.say("the S3 gateway ended (%v). Its log: %s", d.gateway.Err(), filepath.Join(d.data, "s3.log"))
+			d.o.Say("the S3 gateway ended (%v). Its log: %s", d.gateway.Err(), filepath.Join(d.data, "s3.log"))
 		case i := <-ended:
 			left--
-			d.o.say("node %d exited (%v); the others keep running. Its log: %s", i+1, d.procs[i].Err(), d.log(i))
+			d.o.Say("node %d exited (%v); the others keep running. Its log: %s", i+1, d.procs[i].Err(), d.log(i))
 		}
 	}
 	return errors.New("all nodes ended")

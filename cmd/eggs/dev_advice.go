@@ -77,9 +77,9 @@ func (d *devCluster) relayAdvice(r *adviceReader) error {
 		if arguments, ok := strings.CutPrefix(a.fix, "eggs "); ok {
 			a.fix = d.command() + " " + arguments
 		}
-		d.o.say("")
-		d.o.say("%s", a.problem)
-		d.o.say("  file          %s", display.ShellWord(a.path))
-		d.o.say("  remedy        %s", a.fix)
+		d.o.Say("")
+		d.o.Say("%s", a.problem)
+		d.o.Say("  file          %s", display.ShellWord(a.path))
+		d.o.Say("  remedy        %s", a.fix)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/model/fileattr"
@@ -26,14 +27,14 @@ type devLayout struct {
 // checkChangeable validates --changeable before anything is started. It accepts "/work/" for "work".
 func (d *devCluster) checkChangeable() error {
 	if strings.HasPrefix(d.changeable, "-") {
-		return usageError{fmt.Errorf("--changeable needs a NAME, and got the flag %q", d.changeable)}
+		return cli.Usage(fmt.Errorf("--changeable needs a NAME, and got the flag %q", d.changeable))
 	}
 	name := strings.Trim(d.changeable, "/")
 	if err := eggs.CheckName(name); err != nil {
-		return usageError{fmt.Errorf("--changeable %q: must name a directory in the root: %w", d.changeable, err)}
+		return cli.Usage(fmt.Errorf("--changeable %q: must name a directory in the root: %w", d.changeable, err))
 	}
 	if name == fileattr.SnapshotDir {
-		return usageError{errors.New("--changeable .snapshot: mounts reserve this name for snapshots")}
+		return cli.Usage(errors.New("--changeable .snapshot: mounts reserve this name for snapshots"))
 	}
 	d.changeable = name
 	return nil
@@ -118,7 +119,7 @@ func readDevLayout(ctx context.Context, c *client.Client, name string) (*devLayo
 // describe prints which directory is for what, and how to get a changeable one if there is none.
 func (d *devCluster) describe(layout *devLayout) {
 	root, dir := filepath.Join("/", d.mount), filepath.Join("/", d.mount, d.changeable)
-	d.o.say("")
+	d.o.Say("")
 	d.describeDir(root, layout.rootChangeable)
 	if layout.entry.IsDir() {
 		d.describeDir(dir, layout.dirChangeable)
@@ -129,23 +130,23 @@ func (d *devCluster) describe(layout *devLayout) {
 	target := display.ShellWord("/" + d.changeable)
 	switch {
 	case layout.entry == 0:
-		d.o.say("  changeable    %s does not exist in this resumed cluster. To create it:", dir)
-		d.o.say("                %s mkdir %s", d.command(), target)
+		d.o.Say("  changeable    %s does not exist in this resumed cluster. To create it:", dir)
+		d.o.Say("                %s mkdir %s", d.command(), target)
 	case layout.entry.IsDir():
-		d.o.say("                To make it changeable:")
+		d.o.Say("                To make it changeable:")
 	default:
-		d.o.say("  changeable    %s is not a directory. To make a directory changeable:", dir)
+		d.o.Say("  changeable    %s is not a directory. To make a directory changeable:", dir)
 		target = "DIRECTORY"
 	}
-	d.o.say("                %s policy set %s files=changeable", d.command(), target)
+	d.o.Say("                %s policy set %s files=changeable", d.command(), target)
 }
 
 func (d *devCluster) describeDir(path string, changeable bool) {
 	if changeable {
-		d.o.say("  changeable    %s", path)
-		d.o.say("                for projects and logs: '>> log', git and SQLite work here")
+		d.o.Say("  changeable    %s", path)
+		d.o.Say("                for projects and logs: '>> log', git and SQLite work here")
 		return
 	}
-	d.o.say("  write-once    %s", path)
-	d.o.say("                for data sets and archives: files can be replaced, but not modified")
+	d.o.Say("  write-once    %s", path)
+	d.o.Say("                for data sets and archives: files can be replaced, but not modified")
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/testing/require"
 )
 
@@ -48,7 +49,7 @@ func TestAdviceReader(t *testing.T) {
 func TestDevChangeableName(t *testing.T) {
 	for _, name := range []string{"", "/", "..", "a/b", "--s3", ".snapshot", strings.Repeat("n", 256)} {
 		d := devCluster{changeable: name}
-		if err := d.checkChangeable(); !errors.As(err, new(usageError)) {
+		if err := d.checkChangeable(); !errors.As(err, new(cli.UsageError)) {
 			t.Errorf("%q: got %v, want a usage error", name, err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/mount/mountctl"
@@ -22,7 +23,7 @@ type dfReport struct {
 
 // dfLine is the space of one directory, in bytes of file content.
 type dfLine struct {
-	pathField
+	cli.PathField
 	Used      int64      `json:"used_bytes"`
 	Deleted   int64      `json:"deleted_bytes"` // as in duLine
 	Available int64      `json:"available_bytes"`
@@ -32,9 +33,9 @@ type dfLine struct {
 	Budgets []budgetLine `json:"budgets,omitempty"` // nearest first
 }
 
-func dfCommand(o *options) *cobra.Command {
+func dfCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "df [PATH…]", Short: "show how much space is used and available", Args: args(cobra.ArbitraryArgs),
+		Use: "df [PATH…]", Short: "show how much space is used and available", Args: cli.Args(cobra.ArbitraryArgs),
 		Long: `df shows for each directory (default /) the size of the files in it and below it, and how much
 more can be written to it. Both are bytes of file content. The available space is what fits in
 the directory's layout for large files and survives the loss of a node or rack, or what a quota
@@ -47,61 +48,62 @@ The last line shows the raw space of the disks. Their used space includes parity
 the reserve, and other data on the same file systems. Disks that share a file system divide
 its space among them. Read-only and retired disks have none.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs df\n  eggs df /home/ann /scratch\n  eggs df -o json | jq '.paths[0].available_bytes'",
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
-			if o.json() {
-				return refuseFlags(cmd, "with -o json", humanFlag)
+			if o.JSON() {
+				return cli.RefuseFlags(cmd, "with -o json", cli.HumanFlag)
 			}
 			return nil
 		},
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			r := dfReport{Disks: health.DiskSpaceOf(c.Routes())}
-			for _, p := range orRoot(paths) {
+			for _, p := range cli.OrRoot(paths) {
 				line, err := df(ctx, c, p)
 				if err != nil {
 					return err
 				}
 				r.Paths = append(r.Paths, line)
 			}
-			return o.printSpace(r)
+			return printSpace(o, r)
 		}),
 	}
-	addHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
-	return o.throughMount(cmd, o.onMounts(o.dfOnMount))
+	cli.AddHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
+	onMount := func(ctx context.Context, paths []string) error { return dfOnMount(ctx, o, paths) }
+	return o.ThroughMount(cmd, o.OnMounts(onMount))
 }
 
-func (o *options) printSpace(r dfReport) error {
-	if o.json() {
-		return printJSON(r)
+func printSpace(o *cli.Options, r dfReport) error {
+	if o.JSON() {
+		return cli.PrintJSON(r)
 	}
-	return r.print(stdout)
+	return r.print(cli.Stdout)
 }
 
 func df(ctx context.Context, c *client.Client, p string) (dfLine, error) {
-	p, dir, err := walkTo(ctx, c, p)
+	p, dir, err := cli.WalkTo(ctx, c, p)
 	if err == nil && !dir.ID.IsDir() {
-		p, dir, err = walkTo(ctx, c, path.Dir(p))
+		p, dir, err = cli.WalkTo(ctx, c, path.Dir(p))
 	}
 	if err != nil {
 		return dfLine{}, err
 	}
 	space, err := c.StatFSIn(ctx, dir.ID)
 	if err != nil {
-		return dfLine{}, errorAt(p, err)
+		return dfLine{}, cli.ErrorAt(p, err)
 	}
 	quotas, err := quotasOf(ctx, c, p, dir.ID)
 	if err != nil {
-		return dfLine{}, errorAt(p, err)
+		return dfLine{}, cli.ErrorAt(p, err)
 	}
 	line := dfLineOf(p, mountctl.UsageOf(&dir), space, quotas)
 	line.Budgets, err = budgetsOf(ctx, c, p, dir.ID)
-	return line, errorAt(p, err)
+	return line, cli.ErrorAt(p, err)
 }
 
 func dfLineOf(p string, used mountctl.Usage, space client.StatFS, quotas []quotaLine) dfLine {
 	line := dfLine{
-		pathField: fieldOf(p), Used: used.Bytes, Available: space.Available(),
+		PathField: cli.FieldOf(p), Used: used.Bytes, Available: space.Available(),
 		Expansion: space.Expansion, Deleted: used.Retained,
 	}
 	for _, q := range quotas {
@@ -123,16 +125,16 @@ func dfLineOf(p string, used mountctl.Usage, space client.StatFS, quotas []quota
 }
 
 func (r dfReport) print(out io.Writer) error {
-	w := newTable(out, "USED\tAVAILABLE\tDELETED\tLIMITED BY\tPATH")
+	w := cli.NewTable(out, "USED\tAVAILABLE\tDELETED\tLIMITED BY\tPATH")
 	var budgets []budgetLine
 	for _, l := range r.Paths {
 		budgets = append(budgets, l.Budgets...)
 		limit := fmt.Sprintf("disks (%.3gx with parity)", l.Expansion)
 		if l.Quota != nil {
-			limit = "quota of " + quoted(l.Quota.Path)
+			limit = "quota of " + cli.Quoted(l.Quota.Path)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(max(l.Used, 0))),
-			humanize.IBytes(uint64(l.Available)), humanize.IBytes(uint64(l.Deleted)), limit, printed(l.Path))
+			humanize.IBytes(uint64(l.Available)), humanize.IBytes(uint64(l.Deleted)), limit, cli.Printed(l.Path))
 	}
 	fmt.Fprintln(w)
 	for _, note := range budgetNotes(budgets) {

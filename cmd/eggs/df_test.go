@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
@@ -18,13 +20,21 @@ func TestDF(t *testing.T) {
 		"mkdir /mirror /plain /q /q/sub /full", "policy set /mirror span=1MiB:1+1", "policy set /plain span=1MiB:1+0",
 		"policy set /q quota=5000", "put f /q", "policy set /full files=1", "put f /full",
 	} {
-		if code, out := run(line); code != exitOK {
+		if code, out := run(line); code != cli.ExitOK {
 			t.Fatalf("eggs %s: %s", line, out)
 		}
 	}
-	var r dfReport
+	var r struct {
+		Paths []struct {
+			Path      string
+			Used      int64 `json:"used_bytes"`
+			Available int64 `json:"available_bytes"`
+			Quota     *quotaLine
+		}
+		Disks health.DiskSpace
+	}
 	code, out := run("df -o json /mirror /plain /q/f /q/sub /full")
-	if err := json.Unmarshal([]byte(out), &r); code != exitOK || err != nil || len(r.Paths) != 5 {
+	if err := json.Unmarshal([]byte(out), &r); code != cli.ExitOK || err != nil || len(r.Paths) != 5 {
 		t.Fatalf("exit code %d, %v: %s", code, err, out)
 	}
 	mirror, plain, q, sub, full := r.Paths[0], r.Paths[1], r.Paths[2], r.Paths[3], r.Paths[4]
@@ -35,10 +45,10 @@ func TestDF(t *testing.T) {
 		sub.Quota.Path != "/q" || full.Available != 0 || plain.Quota != nil || r.Disks.Free == 0 {
 		t.Errorf("got %s", out)
 	}
-	if code, out := run("df -h"); code != exitOK || !strings.HasPrefix(out, "USED") {
+	if code, out := run("df -h"); code != cli.ExitOK || !strings.HasPrefix(out, "USED") {
 		t.Errorf("eggs df -h: exit code %d: %s", code, out)
 	}
-	if code, out := run("df /no"); code != exitNotFound {
+	if code, out := run("df /no"); code != cli.ExitNotFound {
 		t.Errorf("eggs df /no: exit code %d: %s", code, out)
 	}
 }
@@ -50,11 +60,11 @@ func TestDFWithDrainingNode(t *testing.T) {
 	for _, d := range w.Disks() {
 		w.SetDisk(t.Context(), s.c, d.ID, "") // this enters it into the facts
 	}
-	s.run(exitOK, "node drain --no-wait "+w.Nodes[2].ID.String(), "files will not survive the loss of a failure domain")
+	s.run(cli.ExitOK, "node drain --no-wait "+w.Nodes[2].ID.String(), "files will not survive the loss of a failure domain")
 	for _, d := range w.Disks() {
 		if d.Node == w.Nodes[2] {
 			w.SetDisk(t.Context(), s.c, d.ID, "draining")
 		}
 	}
-	s.run(exitOK, "df", "PATH 0 B 2.7 TiB") // two thirds of 8 times 512 GiB
+	s.run(cli.ExitOK, "df", "PATH 0 B 2.7 TiB") // two thirds of 8 times 512 GiB
 }

@@ -12,18 +12,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/wire"
 )
 
-func diskCommand(o *options) *cobra.Command {
+func diskCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "disk", Short: "list, add, drain and retire disks", Args: args(cobra.NoArgs),
+		Use: "disk", Short: "list, add, drain and retire disks", Args: cli.Args(cobra.NoArgs),
 		Long: `Specify a disk by its id or a prefix of it.
 
-` + exitCodes,
+` + cli.ExitCodes,
 	}
 	cmd.AddCommand(
 		diskListCommand(o), diskAddCommand(o), diskDrainCommand(o), diskNoWriteCommand(o), diskRetireCommand(o),
@@ -88,11 +89,11 @@ func diskRowOf(ctx context.Context, m *membership.View, f *wire.DiskFact) diskRo
 	return r
 }
 
-func diskListCommand(o *options) *cobra.Command {
+func diskListCommand(o *cli.Options) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use: "list", Short: "list disks with their state, block count and drive",
-		Args: args(cobra.NoArgs),
+		Args: cli.Args(cobra.NoArgs),
 		Long: `list shows every disk: its node, its state (ok, no-write, corrupting, read-only, draining,
 drained, hung, not served) and the blocks on it. A "-" stands for what is unknown. --all includes
 retired disks.
@@ -103,7 +104,7 @@ drive by its serial number: the kernel's name can change at a reboot. The cause 
 follows PATH. If the node does not answer, its drives may well be intact. "(absent)" marks a disk
 that has been offline for retire-after: its blocks are rebuilt until it returns.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs disk list --all | grep -v ' ok '     which drive to pull",
 		RunE: withMembers(o, func(ctx context.Context, _ *client.Client, m *membership.View, _ []string) error {
 			rows := []diskRow{}
@@ -112,11 +113,11 @@ that has been offline for retire-after: its blocks are rebuilt until it returns.
 					rows = append(rows, diskRowOf(ctx, m, f))
 				}
 			}
-			o.warnStale(m)
-			if o.json() {
-				return printJSON(rows)
+			warnStale(o, m)
+			if o.JSON() {
+				return cli.PrintJSON(rows)
 			}
-			return printDisks(stdout, rows)
+			return printDisks(cli.Stdout, rows)
 		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "include retired disks")
@@ -124,7 +125,7 @@ that has been offline for retire-after: its blocks are rebuilt until it returns.
 }
 
 func printDisks(out io.Writer, rows []diskRow) error {
-	w := newTable(out, "DISK\tNODE\tCLASS\tSTATE\tBLOCKS\tFREE\tCAPACITY\tHOST\tDRIVE\tPATH")
+	w := cli.NewTable(out, "DISK\tNODE\tCLASS\tSTATE\tBLOCKS\tFREE\tCAPACITY\tHOST\tDRIVE\tPATH")
 	for _, r := range rows {
 		numbers := "-\t-\t-"
 		if r.Served {
@@ -149,15 +150,15 @@ func diskToChange(m *membership.View, id string) (*wire.DiskFact, error) {
 	return f, err
 }
 
-func diskDrainCommand(o *options) *cobra.Command {
+func diskDrainCommand(o *cli.Options) *cobra.Command {
 	var undo, noWait bool
 	cmd := &cobra.Command{
-		Use: "drain DISK", Short: "move all blocks off a disk, without downtime", Args: args(cobra.ExactArgs(1)),
+		Use: "drain DISK", Short: "move all blocks off a disk, without downtime", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `drain moves a disk's blocks to other disks and waits until it is empty; 'eggs disk retire'
 then removes it permanently. A read-only or dead disk can't erase its blocks, so its drain ends
 when no file needs them. Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *membership.View, a []string) error {
 			f, err := diskToChange(m, a[0])
 			if err != nil {
@@ -168,13 +169,13 @@ when no file needs them. Ctrl-C stops waiting, but the drain continues. --undo c
 			}
 			id := eggs.DiskID(f.Id)
 			if !undo {
-				o.warnOfRisk(ctx, m, "disk "+id.String(), id)
+				warnOfRisk(ctx, o, m, "disk "+id.String(), id)
 			}
 			if undo || noWait {
-				o.sayDraining(ctx, m, "disk "+id.String(), !undo, id)
+				sayDraining(ctx, o, m, "disk "+id.String(), !undo, id)
 				return nil
 			}
-			return o.waitDrained(ctx, c, "disk "+id.String(), func(m *membership.View) (membership.Remainder, error) {
+			return waitDrained(ctx, o, c, "disk "+id.String(), func(m *membership.View) (membership.Remainder, error) {
 				return m.DiskRemainder(ctx, id)
 			})
 		}),
@@ -184,13 +185,13 @@ when no file needs them. Ctrl-C stops waiting, but the drain continues. --undo c
 	return cmd
 }
 
-func diskNoWriteCommand(o *options) *cobra.Command {
+func diskNoWriteCommand(o *cli.Options) *cobra.Command {
 	var undo bool
 	cmd := &cobra.Command{
-		Use: "no-write DISK", Short: "stop placing new blocks on a disk", Args: args(cobra.ExactArgs(1)),
+		Use: "no-write DISK", Short: "stop placing new blocks on a disk", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `no-write stops placing new blocks on a disk. Its existing blocks remain readable. --undo reverts it.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		RunE: withMembers(o, func(ctx context.Context, _ *client.Client, m *membership.View, a []string) error {
 			f, err := diskToChange(m, a[0])
 			if err != nil {
@@ -200,9 +201,9 @@ func diskNoWriteCommand(o *options) *cobra.Command {
 				return err
 			}
 			if undo {
-				o.say("disk %s is no longer closed for new blocks", eggs.DiskID(f.Id))
+				o.Say("disk %s is no longer closed for new blocks", eggs.DiskID(f.Id))
 			} else {
-				o.say("disk %s is closed for new blocks", eggs.DiskID(f.Id))
+				o.Say("disk %s is closed for new blocks", eggs.DiskID(f.Id))
 			}
 			return nil
 		}),
@@ -211,17 +212,17 @@ func diskNoWriteCommand(o *options) *cobra.Command {
 	return cmd
 }
 
-func diskRetireCommand(o *options) *cobra.Command {
+func diskRetireCommand(o *cli.Options) *cobra.Command {
 	var loss lossFlags
 	cmd := &cobra.Command{
-		Use: "retire DISK", Short: "remove a disk from the cluster permanently", Args: args(cobra.ExactArgs(1)),
+		Use: "retire DISK", Short: "remove a disk from the cluster permanently", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `retire removes a drained disk from the cluster (run 'eggs disk drain' first). It cannot be
 undone: the disk's id is never reused, and a wiped disk gets a new one.
 --lost retires a disk whose data is lost: its blocks are rebuilt from parity.
 
 ` + lossHelp + `
 
-` + exitCodes,
+` + cli.ExitCodes,
 		RunE: withMembers(o, func(ctx context.Context, _ *client.Client, m *membership.View, a []string) error {
 			f, err := diskToChange(m, a[0])
 			if err != nil {
@@ -236,7 +237,7 @@ undone: the disk's id is never reused, and a wiped disk gets a new one.
 			if err != nil {
 				return err
 			}
-			o.say("disk %s is retired", id)
+			o.Say("disk %s is retired", id)
 			return nil
 		}),
 	}

@@ -8,30 +8,31 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/model/policytags"
 	"eggsfs/wire"
 )
 
-func diskAddCommand(o *options) *cobra.Command {
+func diskAddCommand(o *cli.Options) *cobra.Command {
 	var class string
 	cmd := &cobra.Command{
-		Use: "add NODE PATH", Short: "add a disk to a running node", Args: args(cobra.ExactArgs(2)),
+		Use: "add NODE PATH", Short: "add a disk to a running node", Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `add makes a running node serve the folder PATH, an absolute path on the node's machine
 that the node's user may write to. An empty folder becomes a new disk; a disk from another
 node brings its blocks along. The node remembers the disk until it is retired, also if its
 settings do not list it.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs disk add 10.0.0.2:3447 /mnt/d3",
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *membership.View, a []string) error {
 			req := &wire.AddDisk{Path: a[1], Class: policytags.ClassNamed(class)}
 			if req.Class == 0 && class != "" {
-				return usageError{fmt.Errorf("--class %s: must be hdd or flash", class)}
+				return cli.Usage(fmt.Errorf("--class %s: must be hdd or flash", class))
 			}
 			if !path.IsAbs(req.Path) {
-				return usageError{fmt.Errorf("%s: must be an absolute path on the node's machine", req.Path)}
+				return cli.Usage(fmt.Errorf("%s: must be an absolute path on the node's machine", req.Path))
 			}
 			node, err := m.FindNode(a[0])
 			if err != nil {
@@ -47,7 +48,7 @@ settings do not list it.
 	return cmd
 }
 
-func addDisk(ctx context.Context, o *options, c *client.Client, node *wire.NodeFact, req *wire.AddDisk) error {
+func addDisk(ctx context.Context, o *cli.Options, c *client.Client, node *wire.NodeFact, req *wire.AddDisk) error {
 	if err := checkAddsDisks(node); err != nil {
 		return err
 	}
@@ -61,8 +62,8 @@ func addDisk(ctx context.Context, o *options, c *client.Client, node *wire.NodeF
 		return reply.Error.AsError()
 	}
 	for _, text := range reply.Warnings {
-		o.say("warning: %s", text)
+		o.Say("warning: %s", text)
 	}
-	o.say("disk %s at %s is served by node %s", eggs.DiskID(reply.Disk.GetId()), req.Path, id)
+	o.Say("disk %s at %s is served by node %s", eggs.DiskID(reply.Disk.GetId()), req.Path, id)
 	return nil
 }

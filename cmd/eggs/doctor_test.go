@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/doctor"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -26,7 +27,7 @@ func TestDoctorJSON(t *testing.T) {
 	closed := held.LocalAddr().String()
 	code, out := runCommand(t, []string{"doctor", "--json", "--cluster", closed, "--key-file", good})
 	var found []doctor.Finding
-	if err := json.Unmarshal([]byte(out), &found); err != nil || code != exitFailure || len(found) < 2 {
+	if err := json.Unmarshal([]byte(out), &found); err != nil || code != cli.ExitFailure || len(found) < 2 {
 		t.Errorf("exit code %d, %v:\n%s", code, err, out)
 	}
 }
@@ -34,11 +35,11 @@ func TestDoctorJSON(t *testing.T) {
 // TestDoctorKnowsItsCluster: the addresses by which doctor tells mounts apart are those of the cluster that answers.
 func TestDoctorKnowsItsCluster(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
-	defer func(was string) { mountTable = was }(mountTable)
-	mountTable = filepath.Join(t.TempDir(), "mountinfo")
+	defer func(was string) { cli.MountTable = was }(cli.MountTable)
+	cli.MountTable = filepath.Join(t.TempDir(), "mountinfo")
 	info := "4 2 0:9 / /own rw - fuse.eggsfs " + w.Nodes[1].Addr + " rw\n" +
 		"5 2 0:9 / /other rw - fuse.eggsfs 203.0.113.9:3447 rw\n"
-	require.NoError(t, os.WriteFile(mountTable, []byte(info), 0o644))
+	require.NoError(t, os.WriteFile(cli.MountTable, []byte(info), 0o644))
 	_, out := runCommand(t, []string{"doctor", "--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)})
 	if !strings.Contains(out, "/own does not work") || !strings.Contains(out, "/other is not checked") {
 		t.Errorf("doctor says\n%s", out)

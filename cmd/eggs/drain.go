@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/display"
@@ -17,27 +18,28 @@ import (
 )
 
 // sayDraining tells a user who does not wait for the drain whether something blocks it.
-func (o *options) sayDraining(ctx context.Context, m *membership.View, name string, on bool, disks ...eggs.DiskID) {
+func sayDraining(ctx context.Context, o *cli.Options, m *membership.View, name string, on bool, disks ...eggs.DiskID) {
 	if !on {
-		o.say("%s is not draining", name)
+		o.Say("%s is not draining", name)
 		return
 	}
-	o.say("%s is draining", name)
+	o.Say("%s is draining", name)
 	if why := obstacleText(m.DrainObstacle(ctx, disks)); why != "" {
-		o.say("%s: %s", name, why)
+		o.Say("%s: %s", name, why)
 	}
 }
 
 // warnOfRisk warns if the drain of disks puts files at risk.
-func (o *options) warnOfRisk(ctx context.Context, m *membership.View, name string, disks ...eggs.DiskID) {
+func warnOfRisk(ctx context.Context, o *cli.Options, m *membership.View, name string, disks ...eggs.DiskID) {
 	if risk := m.DrainRisk(ctx, disks); risk != "" {
-		o.warn("%s: %s", name, risk)
+		o.Warn("%s: %s", name, risk)
 	}
 }
 
 // waitDrained waits until nothing is left. Every 10 s it says how much is, with an estimate of the time.
-func (o *options) waitDrained(
-	ctx context.Context, c *client.Client, name string, remainder func(*membership.View) (membership.Remainder, error),
+func waitDrained(
+	ctx context.Context, o *cli.Options, c *client.Client, name string,
+	remainder func(*membership.View) (membership.Remainder, error),
 ) error {
 	const every, reportEvery = 500 * time.Millisecond, 10 * time.Second
 	began, last, first := time.Now(), time.Time{}, uint64(0)
@@ -51,11 +53,11 @@ func (o *options) waitDrained(
 		}
 		left, text := r.Count, r.Summary
 		if left == 0 && r.KeepsGarbage {
-			o.say("%s holds nothing that a file needs", name)
+			o.Say("%s holds nothing that a file needs", name)
 			return nil
 		}
 		if left == 0 {
-			o.say("%s holds nothing", name)
+			o.Say("%s holds nothing", name)
 			return nil
 		}
 		if left < least {
@@ -70,7 +72,7 @@ func (o *options) waitDrained(
 				text += fmt.Sprintf(", about %s to go", (time.Since(began) / time.Duration(done) *
 					time.Duration(left)).Round(time.Second))
 			}
-			o.say("%s: %s", name, text)
+			o.Say("%s: %s", name, text)
 			last = time.Now()
 		}
 		if !backoff.Sleep(ctx, pause) {

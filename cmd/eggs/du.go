@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/internal/mount/mountctl"
 )
@@ -27,24 +28,25 @@ func (u *usageLine) String() string {
 
 // duLine is one line of du.
 type duLine struct {
-	pathField
+	cli.PathField
 	usageLine
 	Deleted int64 `json:"deleted_bytes"` // also replaced and unfinished
 }
 
 func fileUsage(p string, size int64) duLine {
-	return duLine{pathField: fieldOf(p), usageLine: usageLine{Bytes: size, Files: 1}}
+	return duLine{PathField: cli.FieldOf(p), usageLine: usageLine{Bytes: size, Files: 1}}
 }
 
 func dirUsage(p string, u mountctl.Usage) duLine {
-	return duLine{fieldOf(p), usageLine{u.Bytes, u.Files, u.Directories}, u.Retained}
+	return duLine{cli.FieldOf(p), usageLine{u.Bytes, u.Files, u.Directories}, u.Retained}
 }
 
-func duCommand(o *options) *cobra.Command {
+func duCommand(o *cli.Options) *cobra.Command {
 	depth, sum := 1, false
 	var walk duWalk
 	cmd := &cobra.Command{
-		Use: "du [PATH…]", Short: "show what takes space, by directory, owner or age", Args: args(cobra.ArbitraryArgs),
+		Use: "du [PATH…]", Short: "show what takes space, by directory, owner or age",
+		Args: cli.Args(cobra.ArbitraryArgs),
 		Long: `du shows the bytes, files and directories below each PATH and below its subdirectories.
 It reads counters that the directories maintain and visits no files, so its run time does
 not depend on the number of files.
@@ -55,7 +57,7 @@ Each name of a file with hard links counts, at the size last linked or written t
 A change shows in its own directory immediately, and propagates upwards at about one second
 per level, or up to five under continuous writes.
 
-` + duWalkHelp + "\n\n" + exitCodes,
+` + duWalkHelp + "\n\n" + cli.ExitCodes,
 		Example: `  eggs du /home
   eggs du -s /home /scratch
   eggs du -d 3 -o json / | jq 'sort_by(.bytes)'
@@ -63,40 +65,40 @@ per level, or up to five under continuous writes.
   eggs du --by owner /projects
   eggs du --unread 180d /projects`,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
-			if err := o.checkHumanFlag(cmd); err != nil {
+			if err := o.CheckHumanFlag(cmd); err != nil {
 				return err
 			}
 			if depth < 0 {
-				return usageError{fmt.Errorf("--depth %d: must not be negative", depth)}
+				return cli.Usage(fmt.Errorf("--depth %d: must not be negative", depth))
 			}
 			if sum && depth > 0 {
-				if err := refuseFlags(cmd, "with --summary", "depth"); err != nil {
+				if err := cli.RefuseFlags(cmd, "with --summary", "depth"); err != nil {
 					return err
 				}
 				depth = 0
 			}
 			return walk.check(cmd)
 		},
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			if walk != (duWalk{}) {
-				return walk.run(ctx, o, c, orRoot(paths), depth)
+				return walk.run(ctx, o, c, cli.OrRoot(paths), depth)
 			}
-			return o.printUsage(ctx, c, orRoot(paths), depth)
+			return printUsage(ctx, o, c, cli.OrRoot(paths), depth)
 		}),
 	}
 	cmd.Flags().IntVarP(&depth, "depth", "d", 1, "number of directory levels to show below each path")
 	cmd.Flags().BoolVarP(&sum, "summary", "s", false, "show only a total for each path, like --depth 0")
 	walk.addFlags(cmd.Flags())
-	addHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
-	onMount := func(ctx context.Context, paths []string) error { return o.duOnMount(ctx, paths, depth) }
-	return o.throughMount(cmd, o.onMounts(onMount), "retained", "by", "unread")
+	cli.AddHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
+	onMount := func(ctx context.Context, paths []string) error { return duOnMount(ctx, o, paths, depth) }
+	return o.ThroughMount(cmd, o.OnMounts(onMount), "retained", "by", "unread")
 }
 
 // printUsage prints the counters of directories.
-func (o *options) printUsage(ctx context.Context, c *client.Client, paths []string, depth int) error {
+func printUsage(ctx context.Context, o *cli.Options, c *client.Client, paths []string, depth int) error {
 	lines := []duLine{}
 	for _, p := range paths {
-		p, a, err := walkTo(ctx, c, p)
+		p, a, err := cli.WalkTo(ctx, c, p)
 		if err != nil {
 			return err
 		}
@@ -104,17 +106,17 @@ func (o *options) printUsage(ctx context.Context, c *client.Client, paths []stri
 			return err
 		}
 	}
-	return o.printUsageLines(lines)
+	return printUsageLines(o, lines)
 }
 
-func (o *options) printUsageLines(lines []duLine) error {
-	if o.json() {
-		return printJSON(lines)
+func printUsageLines(o *cli.Options, lines []duLine) error {
+	if o.JSON() {
+		return cli.PrintJSON(lines)
 	}
-	w := newTable(stdout, "SIZE\tFILES\tDIRECTORIES\tDELETED\tPATH")
+	w := cli.NewTable(cli.Stdout, "SIZE\tFILES\tDIRECTORIES\tDELETED\tPATH")
 	for _, l := range lines {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(l.Bytes)), humanize.Comma(l.Files),
-			humanize.Comma(l.Directories), humanize.IBytes(uint64(l.Deleted)), printed(l.Path))
+			humanize.Comma(l.Directories), humanize.IBytes(uint64(l.Deleted)), cli.Printed(l.Path))
 	}
 	return w.Flush()
 }

@@ -6,13 +6,14 @@ import (
 	"fmt"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/space"
 )
 
 // retainedLine is a line of `eggs du --retained`.
 type retainedLine struct {
-	pathField
+	cli.PathField
 	space.Tally
 	Deleted     space.Tally `json:"deleted"`
 	InSnapshots space.Tally `json:"in_snapshots"`
@@ -24,16 +25,16 @@ type retainedLine struct {
 	Stranded      *space.Tally `json:"stranded,omitempty"`
 }
 
-func (o *options) printRetained(ctx context.Context, counter *space.Counter, targets []purgeTarget) error {
+func printRetained(ctx context.Context, o *cli.Options, counter *space.Counter, targets []purgeTarget) error {
 	var lines []retainedLine
 	var uncounted string
 	for _, t := range targets {
-		r, err := o.countSpace(ctx, counter, t)
+		r, err := countSpace(ctx, o, counter, t)
 		if err != nil {
 			return err
 		}
 		for _, d := range r.Directories {
-			l := retainedLine{pathField: t.pathOf(d), Tally: d.Current, Deleted: d.Deleted, InSnapshots: d.Retained}
+			l := retainedLine{PathField: t.pathOf(d), Tally: d.Current, Deleted: d.Deleted, InSnapshots: d.Retained}
 			lines = append(lines, l)
 		}
 		total := &lines[len(lines)-1]
@@ -47,23 +48,23 @@ func (o *options) printRetained(ctx context.Context, counter *space.Counter, tar
 		case errors.Is(err, eggs.Version):
 			uncounted = "collected files that share blocks are not counted until all nodes are upgraded"
 		case err != nil:
-			return errorAt(t.path, err)
+			return cli.ErrorAt(t.path, err)
 		}
 	}
-	if o.json() {
-		return printJSON(lines)
+	if o.JSON() {
+		return cli.PrintJSON(lines)
 	}
-	w := newTable(stdout, "CURRENT\tDELETED\tIN SNAPSHOTS\tPATH")
+	w := cli.NewTable(cli.Stdout, "CURRENT\tDELETED\tIN SNAPSHOTS\tPATH")
 	for _, l := range lines {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", tallySize(l.Tally), tallySize(l.Deleted), tallySize(l.InSnapshots),
-			printed(l.Path))
+			cli.Printed(l.Path))
 	}
 	err := w.Flush()
 	for _, l := range lines {
 		l.printNotes()
 	}
 	if uncounted != "" {
-		o.say("%s", uncounted)
+		o.Say("%s", uncounted)
 	}
 	return err
 }
@@ -94,18 +95,18 @@ func (l *retainedLine) addNameless(ctx context.Context, c *client.Client) (err e
 func (l *retainedLine) printNotes() {
 	has := func(t *space.Tally) bool { return t != nil && t.Bytes > 0 }
 	if has(l.LinkedOutside) {
-		fmt.Fprintf(stdout, "%s of old versions in %s stay for hard links elsewhere or in snapshots\n",
-			tallySize(*l.LinkedOutside), quoted(l.Path))
+		fmt.Fprintf(cli.Stdout, "%s of old versions in %s stay for hard links elsewhere or in snapshots\n",
+			tallySize(*l.LinkedOutside), cli.Quoted(l.Path))
 	}
 	if has(l.Transient) {
-		fmt.Fprintf(stdout, "being written or erased: %s; see 'eggs transient-files'\n",
+		fmt.Fprintf(cli.Stdout, "being written or erased: %s; see 'eggs transient-files'\n",
 			tallyText(*l.Transient, "file"))
 	}
 	if has(l.Nameless) {
-		fmt.Fprintf(stdout, "kept because the files above share their blocks: %s\n",
+		fmt.Fprintf(cli.Stdout, "kept because the files above share their blocks: %s\n",
 			tallyText(*l.Nameless, "collected file"))
 	}
 	if has(l.Stranded) {
-		fmt.Fprintln(stdout, strandedText(l.Path, *l.Stranded))
+		fmt.Fprintln(cli.Stdout, strandedText(l.Path, *l.Stranded))
 	}
 }

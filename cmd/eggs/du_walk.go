@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/space"
@@ -42,31 +43,31 @@ type duWalk struct {
 
 func (d *duWalk) addFlags(f *pflag.FlagSet) {
 	f.BoolVar(&d.retained, "retained", false, "also show deleted files, and those that snapshots retain")
-	f.Var((*targetFlag)(&d.by), "by", "sum by `owner` instead of by directory")
+	f.Var((*cli.TargetFlag)(&d.by), "by", "sum by `owner` instead of by directory")
 	unitflag.Duration(f, &d.unread, "unread", 0, "also show what nobody has read for this long, such as 180d")
 }
 
 func (d *duWalk) check(cmd *cobra.Command) error {
 	switch {
 	case d.retained:
-		return refuseFlags(cmd, "with --retained", "by", "unread")
+		return cli.RefuseFlags(cmd, "with --retained", "by", "unread")
 	case cmd.Flags().Changed("unread") && d.unread < 24*time.Hour:
-		return usageError{errors.New("du: --unread must be at least 1d, as access times are right to a day; " +
-			"six months are 6mo")}
+		return cli.Usage(errors.New("du: --unread must be at least 1d, as access times are right to a day; " +
+			"six months are 6mo"))
 	case d.by == "owner":
-		return refuseFlags(cmd, "with --by", "depth", "summary")
+		return cli.RefuseFlags(cmd, "with --by", "depth", "summary")
 	case d.by != "":
-		return usageError{fmt.Errorf("du: --by %s: must be owner", quoted(d.by))}
+		return cli.Usage(fmt.Errorf("du: --by %s: must be owner", cli.Quoted(d.by)))
 	}
 	return nil
 }
 
-func (d *duWalk) run(ctx context.Context, o *options, c *client.Client, paths []string, depth int) error {
+func (d *duWalk) run(ctx context.Context, o *cli.Options, c *client.Client, paths []string, depth int) error {
 	targets := make([]purgeTarget, len(paths))
 	for i, p := range paths {
 		var err error
 		if !d.retained { // otherwise it may have been removed
-			_, _, err = walkTo(ctx, c, p)
+			_, _, err = cli.WalkTo(ctx, c, p)
 		}
 		if err == nil {
 			targets[i], err = purgeTargetOf(ctx, c, p)
@@ -78,24 +79,24 @@ func (d *duWalk) run(ctx context.Context, o *options, c *client.Client, paths []
 	counter := &space.Counter{Client: c, Depth: depth, Current: true, Past: d.retained}
 	if d.unread > 0 {
 		cutoff := time.Now().Add(-d.unread)
-		if err := o.explainReadTimes(ctx, c, cutoff); err != nil {
+		if err := o.ExplainReadTimes(ctx, c, cutoff); err != nil {
 			return err
 		}
 		counter.ReadBefore = eggs.Time(cutoff.UnixNano())
 	}
 	switch {
 	case d.retained:
-		return o.printRetained(ctx, counter, targets)
+		return printRetained(ctx, o, counter, targets)
 	case d.by != "":
 		counter.Depth = 0
-		return o.printOwners(ctx, counter, targets)
+		return printOwners(ctx, o, counter, targets)
 	}
-	return o.printUnread(ctx, counter, targets)
+	return printUnread(ctx, o, counter, targets)
 }
 
 // countSpace sums some targets together, and shows its progress.
-func (o *options) countSpace(ctx context.Context, c *space.Counter, targets ...purgeTarget) (*space.Report, error) {
-	defer logProgress(ctx, o, func(time.Duration) string {
+func countSpace(ctx context.Context, o *cli.Options, c *space.Counter, targets ...purgeTarget) (*space.Report, error) {
+	defer cli.LogProgress(ctx, o, func(time.Duration) string {
 		return humanize.Comma(c.Examined()) + " entries examined"
 	})()
 	var names []space.Target
@@ -105,7 +106,7 @@ func (o *options) countSpace(ctx context.Context, c *space.Counter, targets ...p
 		paths = append(paths, t.path)
 	}
 	r, err := c.Count(ctx, names...)
-	return r, errorAt(strings.Join(paths, ", "), err)
+	return r, cli.ErrorAt(strings.Join(paths, ", "), err)
 }
 
 func tallySize(t space.Tally) string { return humanize.IBytes(uint64(t.Bytes)) }
@@ -117,15 +118,15 @@ func tallyText(t space.Tally, noun string) string {
 
 // unreadLine is a line of `eggs du --unread`.
 type unreadLine struct {
-	pathField
+	cli.PathField
 	space.Tally
 	Unread space.Tally `json:"unread"`
 }
 
-func (o *options) printUnread(ctx context.Context, counter *space.Counter, targets []purgeTarget) error {
+func printUnread(ctx context.Context, o *cli.Options, counter *space.Counter, targets []purgeTarget) error {
 	var lines []unreadLine
 	for _, t := range targets {
-		r, err := o.countSpace(ctx, counter, t)
+		r, err := countSpace(ctx, o, counter, t)
 		if err != nil {
 			return err
 		}
@@ -133,12 +134,12 @@ func (o *options) printUnread(ctx context.Context, counter *space.Counter, targe
 			lines = append(lines, unreadLine{t.pathOf(d), d.Current, d.Unread})
 		}
 	}
-	if o.json() {
-		return printJSON(lines)
+	if o.JSON() {
+		return cli.PrintJSON(lines)
 	}
-	w := newTable(stdout, "SIZE\tUNREAD\tPATH")
+	w := cli.NewTable(cli.Stdout, "SIZE\tUNREAD\tPATH")
 	for _, l := range lines {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", tallySize(l.Tally), tallySize(l.Unread), printed(l.Path))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", tallySize(l.Tally), tallySize(l.Unread), cli.Printed(l.Path))
 	}
 	return w.Flush()
 }
@@ -152,14 +153,14 @@ type ownerLine struct {
 }
 
 // printOwners begins with the largest.
-func (o *options) printOwners(ctx context.Context, counter *space.Counter, targets []purgeTarget) error {
-	r, err := o.countSpace(ctx, counter, targets...)
+func printOwners(ctx context.Context, o *cli.Options, counter *space.Counter, targets []purgeTarget) error {
+	r, err := countSpace(ctx, o, counter, targets...)
 	if err != nil {
 		return err
 	}
 	lines, header := []ownerLine{}, "SIZE\tFILES\tOWNER"
 	for uid, sums := range r.Owners {
-		l := ownerLine{UID: uid, User: userName(uid), Tally: sums.Current}
+		l := ownerLine{UID: uid, User: cli.UserName(uid), Tally: sums.Current}
 		if counter.ReadBefore != 0 {
 			l.Unread, header = &sums.Unread, "SIZE\tUNREAD\tFILES\tOWNER"
 		}
@@ -168,24 +169,24 @@ func (o *options) printOwners(ctx context.Context, counter *space.Counter, targe
 	slices.SortFunc(lines, func(a, b ownerLine) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.UID, b.UID))
 	})
-	if o.json() {
-		return printJSON(lines)
+	if o.JSON() {
+		return cli.PrintJSON(lines)
 	}
-	w := newTable(stdout, header)
+	w := cli.NewTable(cli.Stdout, header)
 	for _, l := range lines {
 		sizes, owner := tallySize(l.Tally), fmt.Sprint(l.UID)
 		if l.Unread != nil {
 			sizes += "\t" + tallySize(*l.Unread)
 		}
 		if l.User != "" {
-			owner += " (" + quoted(l.User) + ")"
+			owner += " (" + cli.Quoted(l.User) + ")"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", sizes, humanize.Comma(l.Files), owner)
 	}
 	return w.Flush()
 }
 
-// pathOf returns the path of a directory in the target's report.
-func (t purgeTarget) pathOf(d space.Directory) pathField {
-	return fieldOf(cmp.Or(strings.TrimSuffix(t.path, "/")+d.Path, "/"))
+// cli.PathOf returns the path of a directory in the target's report.
+func (t purgeTarget) pathOf(d space.Directory) cli.PathField {
+	return cli.FieldOf(cmp.Or(strings.TrimSuffix(t.path, "/")+d.Path, "/"))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/health"
@@ -20,11 +21,11 @@ import (
 	"eggsfs/internal/model/actor"
 )
 
-func eventsCommand(o *options) *cobra.Command {
+func eventsCommand(o *cli.Options) *cobra.Command {
 	var last int
 	var follow bool
 	cmd := &cobra.Command{
-		Use: "events", Short: "show recent events from all nodes", Args: args(cobra.NoArgs),
+		Use: "events", Short: "show recent events from all nodes", Args: cli.Args(cobra.NoArgs),
 		Long: `events shows the nodes' recent operational events, oldest first. Each node keeps its
 last 100 events since it started. With --follow it keeps printing new ones.
 
@@ -33,15 +34,15 @@ disks, evicted a client, or ran 'eggs gc --now'. Each node keeps up to 1,000 of 
 events until it stops, and writes them to its log. A restricted key sees only its own; one
 that is confined to a volume is refused.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs events -n 1000 | grep policy",
 		PreRunE: func(*cobra.Command, []string) error {
 			if last < 0 {
-				return usageError{fmt.Errorf("--last %d: must not be negative", last)}
+				return cli.Usage(fmt.Errorf("--last %d: must not be negative", last))
 			}
 			return nil
 		},
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 			status := func(ctx context.Context) (*client.ClusterStatus, error) { return statusWithAdminEvents(ctx, c) }
 			return watchEvents(ctx, o, status, last, follow)
 		}),
@@ -53,7 +54,8 @@ that is confined to a volume is refused.
 
 // watchEvents prints the last events, and with follow each later one until the context ends.
 func watchEvents(
-	ctx context.Context, o *options, status func(context.Context) (*client.ClusterStatus, error), last int, follow bool,
+	ctx context.Context, o *cli.Options, status func(context.Context) (*client.ClusterStatus, error), last int,
+	follow bool,
 ) error {
 	newest := map[eventSource]int64{}
 	var warned []eggs.NodeID
@@ -68,7 +70,7 @@ func watchEvents(
 		}
 		for _, node := range st.Silent {
 			if !slices.Contains(warned, node) {
-				o.warn("the events of node %.8s are missing, since it does not answer; see its log", node)
+				o.Warn("the events of node %.8s are missing, since it does not answer; see its log", node)
 			}
 		}
 		warned = st.Silent
@@ -121,20 +123,20 @@ func eventsOf(st *client.ClusterStatus, newest map[eventSource]int64) []eventIte
 	return all
 }
 
-func showEvents(o *options, all []eventItem, follow bool) error {
-	if o.json() && !follow {
-		return printJSON(all)
+func showEvents(o *cli.Options, all []eventItem, follow bool) error {
+	if o.JSON() && !follow {
+		return cli.PrintJSON(all)
 	}
 	for _, e := range all {
-		if o.json() {
-			if err := printJSON(e); err != nil {
+		if o.JSON() {
+			if err := cli.PrintJSON(e); err != nil {
 				return err
 			}
 			continue
 		}
-		fmt.Fprintf(stdout, "%s  %s  %-5s  %s\n", e.Time, e.Node[:8], e.Level, display.Line(e.Text+e.by))
+		fmt.Fprintf(cli.Stdout, "%s  %s  %-5s  %s\n", e.Time, e.Node[:8], e.Level, display.Line(e.Text+e.by))
 	}
-	return stdout.err
+	return cli.Stdout.Err
 }
 
 // printEvents shows the last few events of all nodes, oldest first.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
@@ -52,7 +53,7 @@ func statusWithAdminEvents(ctx context.Context, c *client.Client) (*client.Clust
 func noticeGC(ctx context.Context, c *client.Client, flag string, args []string) {
 	words := []string{"began gc", flag}
 	for _, arg := range args {
-		words = append(words, quoted(arg))
+		words = append(words, cli.Quoted(arg))
 	}
 	text := strings.Join(words, " ")
 	var failure error

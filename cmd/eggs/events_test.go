@@ -8,13 +8,15 @@ import (
 	"testing/synctest"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
 // TestFollowNewEventsOnly: "events -n 0 -f" prints no event from before its start.
 func TestFollowNewEventsOnly(t *testing.T) {
-	out := capture(t, func() {
+	out := clitest.Capture(t, func() {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
@@ -25,7 +27,7 @@ func TestFollowNewEventsOnly(t *testing.T) {
 				}
 				return &client.ClusterStatus{Nodes: []*wire.NodeStatus{{Events: events[:calls]}}}, nil
 			}
-			if err := watchEvents(ctx, &options{}, status, 0, true); err != nil {
+			if err := watchEvents(ctx, &cli.Options{}, status, 0, true); err != nil {
 				t.Error(err)
 			}
 		})
@@ -51,7 +53,7 @@ func TestEventsOfSilentNode(t *testing.T) {
 			return st, nil
 		}
 		var err error
-		out := captureOutput(t, func() { err = watchEvents(ctx, &options{quiet: true}, status, 100, true) })
+		out := clitest.CaptureOutput(t, func() { err = watchEvents(ctx, &cli.Options{Quiet: true}, status, 100, true) })
 		const warning = "eggs: the events of node 20000000 are missing, since it does not answer; see its log\n"
 		if err != nil || out != warning+warning {
 			t.Errorf("printed %q, error %v; want twice %q", out, err, warning)

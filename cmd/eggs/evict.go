@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
@@ -19,10 +20,10 @@ type evictReport struct {
 	Directories int    `json:"directories"`
 }
 
-func evictCommand(o *options) *cobra.Command {
+func evictCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use: "evict CLIENT", Short: "take all locks, names and directories away from a client",
-		Args: args(cobra.ExactArgs(1)),
+		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `evict ends all that "eggs locks" lists for a client. CLIENT is the id in that list, or its
 beginning. It needs the cluster key.
 
@@ -32,9 +33,9 @@ In each directory where it had locks, its changes and its locked descriptors fai
 those descriptors are closed. What it had not published there becomes an unfinished version.
 The client stays connected and may lock again: to shut it out, revoke its key.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: `  eggs evict 5f3a9c`,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, words []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, words []string) error {
 			all, err := c.Registrations(ctx, 0, 0)
 			if err != nil {
 				return explainLocalLocks(err)
@@ -47,10 +48,10 @@ The client stays connected and may lock again: to shut it out, revoke its key.
 			if err != nil {
 				return err
 			}
-			if o.json() {
-				return printJSON(evictReport{id.String(), n})
+			if o.JSON() {
+				return cli.PrintJSON(evictReport{id.String(), n})
 			}
-			o.say("evicted client %v; directories: %d", id, n)
+			o.Say("evicted client %v; directories: %d", id, n)
 			return nil
 		}),
 	}
@@ -59,7 +60,7 @@ The client stays connected and may lock again: to shut it out, revoke its key.
 // registeredClient returns the one client whose id begins with prefix.
 func registeredClient(all []*wire.Registration, prefix string) (client.ClientID, error) {
 	if prefix == "" {
-		return 0, usageError{errors.New(`an empty client id: "eggs locks" lists the ids`)}
+		return 0, cli.Usage(errors.New(`an empty client id: "eggs locks" lists the ids`))
 	}
 	var found []client.ClientID
 	for _, x := range all {
@@ -70,9 +71,9 @@ func registeredClient(all []*wire.Registration, prefix string) (client.ClientID,
 	}
 	switch len(found) {
 	case 0:
-		return 0, fmt.Errorf(`client %s: %w, or holds nothing: see "eggs locks"`, quoted(prefix), eggs.NotExist)
+		return 0, fmt.Errorf(`client %s: %w, or holds nothing: see "eggs locks"`, cli.Quoted(prefix), eggs.NotExist)
 	case 1:
 		return found[0], nil
 	}
-	return 0, usageError{fmt.Errorf("client %s is ambiguous: it may be any of %v", quoted(prefix), found)}
+	return 0, cli.Usage(fmt.Errorf("client %s is ambiguous: it may be any of %v", cli.Quoted(prefix), found))
 }

@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -20,7 +20,7 @@ import (
 
 // explained is what explain says of one file.
 type explained struct {
-	pathField
+	cli.PathField
 	ID       string          `json:"id"`
 	Size     int64           `json:"size_bytes"`
 	Shard    int             `json:"shard"`
@@ -58,11 +58,11 @@ type explainedBlock struct {
 	State  string `json:"state"` // good, draining, out of reach, absent, retired, damaged; with --check missing, wrong
 }
 
-func explainCommand(o *options) *cobra.Command {
+func explainCommand(o *cli.Options) *cobra.Command {
 	var recursive, check, exit bool
 	cmd := &cobra.Command{
 		Use: "explain PATH|INODE", Short: "show a file's block placement and fault tolerance",
-		Args: args(cobra.ExactArgs(1)),
+		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `explain shows the shard, group and leader that hold a file's metadata; the disk, node,
 failure domain and state of each block; and how many arbitrary disks or failure domains
 can fail without data loss. A span has less than full redundancy if one failure domain holds
@@ -76,15 +76,15 @@ It also finds a file that only a snapshot or a copy keeps.
 With -r it prints one line per file below PATH, and counts the files in the same classes as
 'eggs status', which also counts deleted files kept in snapshots. With --check the disks
 verify each block first. With --exit-code: 0 full redundancy, 1 reduced, 2 not readable.
-Otherwise: ` + exitCodes,
+Otherwise: ` + cli.ExitCodes,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			p, err := fspath.Clean(a[0])
-			if _, isID := parseFileID(a[0]); isID {
+			if _, isID := cli.ParseFileID(a[0]); isID {
 				p = a[0]
 			} else if err != nil {
 				return err
 			}
-			return withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+			return cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 				all, err := explain(ctx, c, p, recursive, check)
 				if err != nil {
 					return err
@@ -103,16 +103,9 @@ Otherwise: ` + exitCodes,
 	return cmd
 }
 
-// parseFileID reads the inode id of a file, as its String method prints it.
-func parseFileID(text string) (eggs.InodeID, bool) {
-	n, err := strconv.ParseUint(text, 16, 64)
-	id := eggs.InodeID(n)
-	return id, err == nil && len(text) == 16 && id.Kind() == eggs.KindFile
-}
-
 // statPathOrID returns the attributes of what a path or a file's id names.
 func statPathOrID(ctx context.Context, c *client.Client, p string) (client.Attr, error) {
-	if id, ok := parseFileID(p); ok {
+	if id, ok := cli.ParseFileID(p); ok {
 		return c.Stat(ctx, id)
 	}
 	return c.Walk(ctx, p)
@@ -138,21 +131,21 @@ func explain(ctx context.Context, c *client.Client, p string, recursive, check b
 	}
 	switch {
 	case recursive:
-		err = eachFile(ctx, c, p, a, add)
+		err = cli.EachFile(ctx, c, p, a, add)
 	case check && a.ID.IsDir():
-		err = withAdvice(errorAt(p, eggs.IsDir), "give -r to check the files below it")
+		err = cli.WithAdvice(cli.ErrorAt(p, eggs.IsDir), "give -r to check the files below it")
 	default:
 		err = add(p, a)
 	}
 	return all, err
 }
 
-func printAll(o *options, all []*explained, recursive bool) error {
+func printAll(o *cli.Options, all []*explained, recursive bool) error {
 	switch {
-	case o.json() && recursive:
-		return printJSON(all)
-	case o.json():
-		return printJSON(all[0])
+	case o.JSON() && recursive:
+		return cli.PrintJSON(all)
+	case o.JSON():
+		return cli.PrintJSON(all[0])
 	case recursive:
 		return printExplainedLines(all)
 	}
@@ -164,9 +157,9 @@ func worst(all []*explained) (err error) {
 	for _, x := range all {
 		switch {
 		case !x.Readable:
-			return codeError{2}
+			return cli.ExitWith(2)
 		case !x.Full:
-			err = codeError{1}
+			err = cli.ExitWith(1)
 		}
 	}
 	return err
@@ -213,7 +206,7 @@ func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explain
 	shard := a.ID.Shard()
 	g := uint32(shard.Group())
 	x := &explained{
-		pathField: fieldOf(p), ID: a.ID.String(), Size: a.Size, Shard: int(shard), Group: int(g),
+		PathField: cli.FieldOf(p), ID: a.ID.String(), Size: a.Size, Shard: int(shard), Group: int(g),
 		Voters: []string{}, Classes: []string{}, Spans: []explainedSpan{}, Full: true, Readable: true,
 	}
 	if int(g) < len(e.leaders) {
@@ -302,10 +295,10 @@ func printExplainedLines(all []*explained) error {
 		if x.Full {
 			full++
 		}
-		fmt.Fprintf(stdout, "%s: %s\n", quoted(x.Path), x.verdict())
+		fmt.Fprintf(cli.Stdout, "%s: %s\n", cli.Quoted(x.Path), x.verdict())
 	}
-	fmt.Fprintln(stdout, classCounts(sum))
-	fmt.Fprintf(stdout, "%s, %d of them with full redundancy\n", display.Count(len(all), "file"), full)
+	fmt.Fprintln(cli.Stdout, classCounts(sum))
+	fmt.Fprintf(cli.Stdout, "%s, %d of them with full redundancy\n", display.Count(len(all), "file"), full)
 	return nil
 }
 
@@ -322,16 +315,18 @@ func (s explainedSpan) lacks() string {
 }
 
 func printExplained(x *explained) error {
-	fmt.Fprintf(stdout, "%s (inode %s, %s)\n", quoted(x.Path), x.ID, humanize.IBytes(uint64(x.Size)))
-	fmt.Fprintf(stdout, "metadata: shard %d, group %d, led by %s, voters %v\n", x.Shard, x.Group, x.Leader, x.Voters)
-	fmt.Fprintln(stdout, x.verdict())
+	fmt.Fprintf(cli.Stdout, "%s (inode %s, %s)\n", cli.Quoted(x.Path), x.ID, humanize.IBytes(uint64(x.Size)))
+	fmt.Fprintf(cli.Stdout, "metadata: shard %d, group %d, led by %s, voters %v\n", x.Shard, x.Group, x.Leader,
+		x.Voters)
+	fmt.Fprintln(cli.Stdout, x.verdict())
 	for _, s := range x.Spans {
-		fmt.Fprintf(stdout, "\nspan at %d, %s, %s: %d of %d blocks good%s\n", s.Offset, humanize.IBytes(uint64(s.Size)),
+		fmt.Fprintf(cli.Stdout, "\nspan at %d, %s, %s: %d of %d blocks good%s\n", s.Offset,
+			humanize.IBytes(uint64(s.Size)),
 			s.Parity, s.Good, len(s.Blocks), s.lacks())
-		w := newTable(stdout, "")
+		w := cli.NewTable(cli.Stdout, "")
 		for i, b := range s.Blocks {
 			fmt.Fprintf(w, "  %d\tblock %s\tdisk %s\tnode %s\tdomain %s\t%s\n",
-				i, b.Block, b.Disk, b.Node, quoted(b.Domain), b.State)
+				i, b.Block, b.Disk, b.Node, cli.Quoted(b.Domain), b.State)
 		}
 		if err := w.Flush(); err != nil {
 			return err

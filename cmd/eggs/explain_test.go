@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/testing/memcluster"
@@ -72,23 +72,8 @@ func TestSurvivesDomains(t *testing.T) {
 func TestWorst(t *testing.T) {
 	whole, less, gone := &explained{Full: true, Readable: true}, &explained{Readable: true}, &explained{}
 	for want, all := range [][]*explained{{whole, whole}, {whole, less, whole}, {less, gone, whole}} {
-		if code := report(worst(all)); code != want {
+		if code := cli.Report(worst(all)); code != want {
 			t.Errorf("%d, want %d", code, want)
-		}
-	}
-}
-
-// TestExplainByID: ok-to-stop and --lost name files by their ids, also deleted ones, and explain refused those.
-func TestExplainByID(t *testing.T) {
-	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 0))
-	memcluster.Put(t, c, eggs.Root, "f", 60_000)
-	a, err := c.Walk(t.Context(), "/f")
-	require.NoError(t, err)
-	require.NoError(t, c.Unlink(t.Context(), eggs.Root, "f", a.ID))
-	for id, want := range map[eggs.InodeID]int{a.ID: exitOK, a.ID + 1<<40: exitNotFound} {
-		code, out := runCommand(t, []string{"explain", id.String(), "--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)})
-		if code != want || want == exitOK && !strings.Contains(out, "span at 0") {
-			t.Errorf("explain %s: exit code %d, want %d:\n%s", id, code, want, out)
 		}
 	}
 }

@@ -11,15 +11,17 @@ import (
 	"github.com/spf13/pflag"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/mountpath"
 )
 
-func findCommand(o *options) *cobra.Command {
-	var at atFlag
+func findCommand(o *cli.Options) *cobra.Command {
+	var at cli.AtFlag
 	var tests findTests
 	var print0, help bool
 	cmd := &cobra.Command{
-		Use: "find [PATH…]", Short: "find files by name, type, size, owner and time", Args: args(cobra.ArbitraryArgs),
+		Use: "find [PATH…]", Short: "find files by name, type, size, owner and time",
+		Args: cli.Args(cobra.ArbitraryArgs),
 		Long: `find searches each PATH recursively like find(1), and prints matches in no particular order. Flags
 may also be written with one dash: -name. An entry must meet all conditions; if --name or --iname
 is repeated, one of the patterns must match.
@@ -35,7 +37,7 @@ reads may have gone unrecorded. Writing is not reading: add -mtime to find unuse
 On a terminal, names with control characters are shell-quoted: $'a\nb'.
 With -o json each line except the first and last is one object of the array.
 
-` + atHelp + "\n\n" + exitCodes,
+` + cli.AtHelp + "\n\n" + cli.ExitCodes,
 		Example: `  eggs find /data -name '*.csv' -size +1G -mtime -7
   eggs find /projects -user anna -type f -atime +180 -mtime +180
   eggs find /tmp -type f -mmin +600 -print0 | xargs -0 eggs rm`,
@@ -47,35 +49,35 @@ With -o json each line except the first and last is one object of the array.
 				err = cmd.Flags().Parse(a)
 			}
 			if err != nil {
-				return usageError{fmt.Errorf("find: %w", err)}
+				return cli.Usage(fmt.Errorf("find: %w", err))
 			}
 			if help {
 				return pflag.ErrHelp
 			}
-			if print0 && o.json() {
-				return usageError{errors.New("find: --print0 is not supported with -o json")}
+			if print0 && o.JSON() {
+				return cli.Usage(errors.New("find: --print0 is not supported with -o json"))
 			}
-			if tests.readDays.set && at != (atFlag{}) {
-				return usageError{errors.New("find: --atime is not supported with --at: the past records no reads")}
+			if tests.readDays.set && at != (cli.AtFlag{}) {
+				return cli.Usage(errors.New("find: --atime is not supported with --at: the past records no reads"))
 			}
 			if i := slices.IndexFunc(cmd.Flags().Args(), isOperator); i >= 0 {
-				return usageError{fmt.Errorf("find: there is no %q here: what is printed meets all conditions",
-					cmd.Flags().Arg(i))}
+				return cli.Usage(fmt.Errorf("find: there is no %q here: what is printed meets all conditions",
+					cmd.Flags().Arg(i)))
 			}
-			if err := o.applySettings(cmd.Flags().Changed); err != nil {
+			if err := o.ApplySettings(cmd.Flags().Changed); err != nil {
 				return err
 			}
-			if _, onMount := mountpath.Read(mountTable).Locate("."); onMount && cmd.Flags().NArg() == 0 {
-				o.warn("note: find searches / of the cluster; 'eggs find .' searches the working directory")
+			if _, onMount := mountpath.Read(cli.MountTable).Locate("."); onMount && cmd.Flags().NArg() == 0 {
+				o.Warn("note: find searches / of the cluster; 'eggs find .' searches the working directory")
 			}
-			return o.runResolved(cmd, cmd.Flags().Args(), withClient(o, func(
+			return o.RunResolved(cmd, cmd.Flags().Args(), cli.WithClient(o, func(
 				ctx context.Context, c *client.Client, paths []string,
 			) error {
 				if err := tests.explainReadTimes(ctx, o, c); err != nil {
 					return err
 				}
-				f := &finder{c: c, at: at, tests: &tests, out: findOutput{json: o.json(), zero: print0}}
-				return f.find(ctx, orRoot(paths))
+				f := &finder{c: c, at: at, tests: &tests, out: findOutput{json: o.JSON(), zero: print0}}
+				return f.find(ctx, cli.OrRoot(paths))
 			}))
 		},
 		ValidArgsFunction: completeOneDash,
@@ -85,7 +87,7 @@ With -o json each line except the first and last is one object of the array.
 	cmd.Flags().Bool("print", true, "")
 	_ = cmd.Flags().MarkHidden("print") // it is what find does
 	cmd.Flags().BoolVarP(&help, "help", "h", false, "help for find")
-	at.addFlag(cmd.Flags())
+	at.AddFlag(cmd.Flags())
 	return cmd
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 )
 
@@ -44,15 +45,15 @@ func (t *findTests) addFlags(f *pflag.FlagSet) {
 	f.Var(&t.readDays, "atime", "entries last read this many days ago")
 	f.Var(&t.days, "mtime", "entries modified this many days ago")
 	f.Var(&t.minutes, "mmin", "entries modified this many minutes ago")
-	f.Var((*targetFlag)(&t.newer), "newer", "entries modified more recently than this `PATH` in the file system")
+	f.Var((*cli.TargetFlag)(&t.newer), "newer", "entries modified more recently than this `PATH` in the file system")
 	f.BoolVar(&t.empty, "empty", false, "empty files and directories")
 	t.maxDepth = math.MaxUint32
 	f.Var(&t.maxDepth, "maxdepth", "descend at most this many levels below PATH")
 	f.Lookup("maxdepth").DefValue = ""
 }
 
-// explainReadTimes says how far the access times can be trusted, if a condition needs them.
-func (t *findTests) explainReadTimes(ctx context.Context, o *options, c *client.Client) error {
+// ExplainReadTimes says how far the access times can be trusted, if a condition needs them.
+func (t *findTests) explainReadTimes(ctx context.Context, o *cli.Options, c *client.Client) error {
 	if !t.readDays.set {
 		return nil
 	}
@@ -60,7 +61,7 @@ func (t *findTests) explainReadTimes(ctx context.Context, o *options, c *client.
 	if period == math.MaxInt64 {
 		period = t.readDays.from
 	}
-	return o.explainReadTimes(ctx, c, time.Now().Add(-period))
+	return o.ExplainReadTimes(ctx, c, time.Now().Add(-period))
 }
 
 // attrs reports whether attributes are needed.
@@ -157,7 +158,7 @@ func (o *ownerFlag) Set(text string) error {
 	if o.set {
 		return errors.New("the flag may be given only once")
 	}
-	if uid, _, found := lookupUser(text); found {
+	if uid, _, found := cli.LookupUser(text); found {
 		text = uid
 	}
 	uid, err := strconv.ParseUint(text, 10, 32)

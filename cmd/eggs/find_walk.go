@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/history"
@@ -28,12 +29,12 @@ const (
 // finder walks trees. Its memory is bounded by findAtOnce, findPage and the depth of a tree, not by its size.
 type finder struct {
 	c     *client.Client
-	at    atFlag
+	at    cli.AtFlag
 	tests *findTests
 	out   findOutput
 	now   time.Time
 
-	failed *failures
+	failed *cli.Failures
 }
 
 // place is an inode with its path, so many levels below where find began.
@@ -59,7 +60,7 @@ func (f *finder) find(ctx context.Context, paths []string) error {
 		f.tests.after = a.attr.Mtime
 	}
 	f.now = time.Now()
-	ctx, f.failed = failuresIn(ctx)
+	ctx, f.failed = cli.FailuresIn(ctx)
 	var missing []error
 	f.out.begin()
 	f.walk(ctx, func(enter func(treewalk.Dir) bool) {
@@ -77,14 +78,14 @@ func (f *finder) find(ctx context.Context, paths []string) error {
 		}
 	})
 	f.out.end()
-	return f.failed.end(ctx, len(paths), missing)
+	return f.failed.End(ctx, len(paths), missing)
 }
 
 // start finds where a walk begins. A symlink is not followed.
 func (f *finder) start(ctx context.Context, p string) (place, error) {
-	tree, p, a, err := f.at.walkTo(ctx, f.c, p)
+	tree, p, a, err := f.at.WalkTo(ctx, f.c, p)
 	if tree != nil { // other errors have the path
-		err = errorAt(p, err)
+		err = cli.ErrorAt(p, err)
 	}
 	return place{tree: tree, path: p, name: path.Base(p), attr: &a}, err
 }
@@ -98,7 +99,7 @@ func (f *finder) visit(ctx context.Context, all []place) {
 		}
 	}
 	if err := f.out.write(found.Bytes()); err != nil {
-		f.failed.stop(err)
+		f.failed.Stop(err)
 	}
 }
 
@@ -110,7 +111,7 @@ func (f *finder) walk(ctx context.Context, roots iter.Seq[treewalk.Dir]) {
 		for _, e := range page {
 			if e.Erased && w.Attrs {
 				erased := &eggs.Error{Kind: eggs.IO, Err: history.ErrErased}
-				f.failed.Add(ctx, errorAt(fspath.Join(dir.Path, e.Name), erased))
+				f.failed.Add(ctx, cli.ErrorAt(fspath.Join(dir.Path, e.Name), erased))
 			}
 		}
 		// Any other entry without attributes was removed meanwhile.
@@ -128,7 +129,7 @@ func (f *finder) walk(ctx context.Context, roots iter.Seq[treewalk.Dir]) {
 	}
 	w.Listed = func(dir treewalk.Dir, err error) error {
 		if eggs.KindOf(err) != eggs.NotExist { // otherwise it was removed meanwhile
-			f.failed.Add(ctx, errorAt(dir.Path, err)) // an empty directory is a success, too
+			f.failed.Add(ctx, cli.ErrorAt(dir.Path, err)) // an empty directory is a success, too
 		}
 		return nil
 	}
@@ -138,7 +139,7 @@ func (f *finder) walk(ctx context.Context, roots iter.Seq[treewalk.Dir]) {
 func (f *finder) isEmpty(ctx context.Context, dir place) bool {
 	entries, _, _, err := dir.tree.ReadDir(ctx, dir.attr.ID, 0, 1, false)
 	if dir.depth >= f.tests.maxDepth && fspath.UnlessGone(err) != nil { // otherwise walk reports the same error
-		f.failed.Add(ctx, errorAt(dir.path, err))
+		f.failed.Add(ctx, cli.ErrorAt(dir.path, err))
 	}
 	return err == nil && len(entries) == 0
 }
@@ -153,14 +154,14 @@ type findOutput struct {
 
 // foundItem is an element of the list in JSON.
 type foundItem struct {
-	pathField
+	cli.PathField
 	item
 }
 
 func (w *findOutput) add(to *bytes.Buffer, x place) {
 	switch {
 	case w.json:
-		text, err := json.Marshal(foundItem{fieldOf(x.path), itemOf(x.name, *x.attr)})
+		text, err := json.Marshal(foundItem{cli.FieldOf(x.path), itemOf(x.name, *x.attr)})
 		if err == nil { // as always: it has texts and numbers only
 			to.WriteString(",\n")
 			to.Write(text)
@@ -169,14 +170,14 @@ func (w *findOutput) add(to *bytes.Buffer, x place) {
 		to.WriteString(x.path)
 		to.WriteByte(0)
 	default:
-		to.WriteString(printed(x.path))
+		to.WriteString(cli.Printed(x.path))
 		to.WriteByte('\n')
 	}
 }
 
 func (w *findOutput) begin() {
 	if w.json {
-		_, _ = stdout.Write([]byte("[")) // stdout remembers the error
+		_, _ = cli.Stdout.Write([]byte("[")) // stdout remembers the error
 	}
 }
 
@@ -190,12 +191,12 @@ func (w *findOutput) write(text []byte) error {
 		text = text[1:] // the first element has no comma before it
 	}
 	w.some = true
-	var out io.Writer = stdout
+	var out io.Writer = cli.Stdout
 	switch {
 	case w.json:
-		out = display.NewJSONWriter(stdout)
+		out = display.NewJSONWriter(cli.Stdout)
 	case w.zero:
-		out = stdout.exact()
+		out = cli.Stdout.Exact()
 	}
 	_, err := out.Write(text)
 	return err
@@ -203,6 +204,6 @@ func (w *findOutput) write(text []byte) error {
 
 func (w *findOutput) end() {
 	if w.json {
-		_, _ = stdout.Write([]byte("\n]\n"))
+		_, _ = cli.Stdout.Write([]byte("\n]\n"))
 	}
 }

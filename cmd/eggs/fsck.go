@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/fsck"
 )
@@ -22,11 +23,11 @@ const (
 	fsckNotRun   = 8
 )
 
-func fsckCommand(o *options) *cobra.Command {
+func fsckCommand(o *cli.Options) *cobra.Command {
 	var repair, metadata, ifDue bool
 	var checkpoint string
 	cmd := &cobra.Command{
-		Use: "fsck", Short: "check the consistency of the cluster while it is online", Args: args(cobra.NoArgs),
+		Use: "fsck", Short: "check the consistency of the cluster while it is online", Args: cli.Args(cobra.NoArgs),
 		Long: `fsck checks that the metadata is consistent across shards, that all replicas are identical, that every
 block of every file is on its disk, and that there are no orphaned blocks. Files may be written and removed
 meanwhile: it checks a snapshot of the metadata, for which creating, removing and moving directories pauses
@@ -50,9 +51,9 @@ everything, for example because a node or disk is unreachable.`,
 			"  eggs fsck --checkpoint /var/tmp/eggs-fsck.json",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if ifDue && metadata {
-				return usageError{errors.New("fsck: --if-due can't be combined with --metadata")}
+				return cli.Usage(errors.New("fsck: --if-due can't be combined with --metadata"))
 			}
-			err := withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+			err := cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 				if err := checkMajority(ctx, c); err != nil {
 					return err
 				}
@@ -60,11 +61,11 @@ everything, for example because a node or disk is unreachable.`,
 					if due, err := fsck.BeginScheduled(ctx, c, time.Now()); err != nil {
 						return err
 					} else if !due {
-						o.say("no check is due")
+						o.Say("no check is due")
 						return nil
 					}
 				}
-				show, stop := fraction(o, "checking")
+				show, stop := cli.Fraction(o, "checking")
 				r, err := fsck.RunAndRecord(ctx, fsck.Config{
 					Client: c, Repair: repair, Trees: metadata, Checkpoint: checkpoint, Progress: show,
 				}, ifDue)
@@ -72,13 +73,13 @@ everything, for example because a node or disk is unreachable.`,
 				if err != nil {
 					return err
 				}
-				if o.json() {
-					return cmp.Or(printJSON(r), verdict(r))
+				if o.JSON() {
+					return cmp.Or(cli.PrintJSON(r), verdict(r))
 				}
 				printFsck(o, r)
 				return verdict(r)
 			})(cmd, a)
-			if _, printed := errors.AsType[codeError](err); err == nil || printed {
+			if _, printed := errors.AsType[cli.CodeError](err); err == nil || printed {
 				return err
 			}
 			return notRun(err)
@@ -93,47 +94,47 @@ everything, for example because a node or disk is unreachable.`,
 
 // notRun prints an error, and returns fsck's own exit code for it.
 func notRun(err error) error {
-	if code := report(err); code == exitUsage {
-		return codeError{code}
+	if code := cli.Report(err); code == cli.ExitUsage {
+		return cli.ExitWith(code)
 	}
-	return codeError{fsckNotRun}
+	return cli.ExitWith(fsckNotRun)
 }
 
 func verdict(r *fsck.Report) error {
 	switch {
 	case r.Found() > r.Repaired():
-		return codeError{fsckFaults}
+		return cli.ExitWith(fsckFaults)
 	case len(r.Unchecked) > 0:
-		return codeError{fsckNotRun}
+		return cli.ExitWith(fsckNotRun)
 	case r.Found() > 0:
-		return codeError{fsckRepaired}
+		return cli.ExitWith(fsckRepaired)
 	}
 	return nil
 }
 
 // printFsck prints the faults, and the verdict in the last line.
-func printFsck(o *options, r *fsck.Report) {
+func printFsck(o *cli.Options, r *fsck.Report) {
 	for _, f := range r.Faults {
-		fmt.Fprintf(stdout, "%s %s (invariant %d)", humanize.Comma(int64(f.Count)), f.What, f.Invariant)
+		fmt.Fprintf(cli.Stdout, "%s %s (invariant %d)", humanize.Comma(int64(f.Count)), f.What, f.Invariant)
 		if f.Repaired > 0 {
-			fmt.Fprintf(stdout, ", %s repaired", humanize.Comma(int64(f.Repaired)))
+			fmt.Fprintf(cli.Stdout, ", %s repaired", humanize.Comma(int64(f.Repaired)))
 		}
 		if f.Advice != "" && f.Repaired < f.Count {
-			fmt.Fprintf(stdout, ": %s", f.Advice)
+			fmt.Fprintf(cli.Stdout, ": %s", f.Advice)
 		}
-		fmt.Fprintln(stdout)
+		fmt.Fprintln(cli.Stdout)
 		for _, e := range f.Examples {
-			fmt.Fprintf(stdout, "    %s\n", display.Line(e))
+			fmt.Fprintf(cli.Stdout, "    %s\n", display.Line(e))
 		}
 		if more := f.Count - len(f.Examples); more > 0 {
-			fmt.Fprintf(stdout, "    and %s more\n", humanize.Comma(int64(more)))
+			fmt.Fprintf(cli.Stdout, "    and %s more\n", humanize.Comma(int64(more)))
 		}
 	}
 	for _, u := range r.Unchecked {
-		fmt.Fprintf(stdout, "not checked: %s\n", display.Line(u))
+		fmt.Fprintf(cli.Stdout, "not checked: %s\n", display.Line(u))
 	}
 	for _, n := range r.Notes {
-		o.say("%s", n)
+		o.Say("%s", n)
 	}
 	word := "clean"
 	switch left := r.Found() - r.Repaired(); {
@@ -145,6 +146,6 @@ func printFsck(o *options, r *fsck.Report) {
 		word = display.Count(r.Found(), "fault") + " repaired, none left"
 	}
 	took := time.Duration(r.Seconds * float64(time.Second)).Round(100 * time.Millisecond)
-	fmt.Fprintf(stdout, "%s: %s, %s, %s on %s, in %s\n", word, display.Count(r.Directories, "directory"),
+	fmt.Fprintf(cli.Stdout, "%s: %s, %s, %s on %s, in %s\n", word, display.Count(r.Directories, "directory"),
 		display.Count(r.Files, "file"), display.Count(r.Blocks, "block"), display.Count(r.Disks, "disk"), took)
 }

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -20,19 +21,19 @@ import (
 	"eggsfs/internal/maintenance/space"
 )
 
-func gcCommand(o *options) *cobra.Command {
+func gcCommand(o *cli.Options) *cobra.Command {
 	var transient string
 	var now, lost, yes bool
 	cmd := &cobra.Command{
 		Use: "gc [DIR | --now PATH… | --lost | [--now] --transient ID]", Short: "reclaim the space of deleted files",
 		Args: func(cmd *cobra.Command, a []string) error {
 			if lost {
-				return cmp.Or(refuseFlags(cmd, "with --lost", "now", "transient"), args(cobra.NoArgs)(cmd, a))
+				return cmp.Or(cli.RefuseFlags(cmd, "with --lost", "now", "transient"), cli.Args(cobra.NoArgs)(cmd, a))
 			}
 			if now && transient == "" {
-				return args(cobra.MinimumNArgs(1))(cmd, a)
+				return cli.Args(cobra.MinimumNArgs(1))(cmd, a)
 			}
-			return args(cobra.MaximumNArgs(1))(cmd, a)
+			return cli.Args(cobra.MaximumNArgs(1))(cmd, a)
 		},
 		Long: `gc frees what the snapshot policies no longer retain: old versions and removed directories
 in DIR and below; with --transient, one expired transient file; with neither, all garbage
@@ -56,36 +57,36 @@ if none of its names, current or retained, is outside the given paths.
 A disk that is read-only or down keeps its blocks until it works again. gc frees the other disks,
 and counts those blocks as deferred. It fails if it has to leave a file.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  rm -r /mnt/scratch/run7 && eggs gc --now /scratch/run7",
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			g := gc.NewCollector(gc.Config{Client: c})
 			var r gc.Report
 			var err error
 			switch {
 			case lost:
-				r, err = o.collectLost(ctx, c, yes)
+				r, err = collectLost(ctx, o, c, yes)
 			case now && transient == "":
-				r, err = o.collectNow(ctx, c, g, a, yes)
+				r, err = collectNow(ctx, o, c, g, a, yes)
 			default:
 				r, err = collect(ctx, c, g, a, transient, now)
 			}
 			if r.Left > 0 && eggs.KindOf(err) == eggs.Unavailable {
-				err = withAdvice(err, fmt.Sprintf("the space of %s is freed when their disks can erase blocks again, "+
-					"or are retired: see 'eggs status'", display.Count(r.Left, "file")))
+				err = cli.WithAdvice(err, fmt.Sprintf("the space of %s is freed when their disks can erase blocks "+
+					"again, or are retired: see 'eggs status'", display.Count(r.Left, "file")))
 			}
 			if !lost && r.Retained && !r.Locked && eggs.KindOf(err) == eggs.Permission {
-				err = withAdvice(err, "named snapshots retain some of it: see 'eggs snapshot list'")
+				err = cli.WithAdvice(err, "named snapshots retain some of it: see 'eggs snapshot list'")
 			}
-			if o.json() {
-				err = cmp.Or(err, printJSON(r))
+			if o.JSON() {
+				err = cmp.Or(err, cli.PrintJSON(r))
 			} else if err == nil || r.Any() || r.Left > 0 || r.Retained {
-				o.say("%s", r)
+				o.Say("%s", r)
 			}
 			return err
 		}),
 	}
-	cmd.Flags().Var((*targetFlag)(&transient), "transient",
+	cmd.Flags().Var((*cli.TargetFlag)(&transient), "transient",
 		"free one transient file, by id (see transient-files)")
 	cmd.Flags().BoolVar(&now, "now", false, "also free the old versions of PATH that policies retain; cannot be undone")
 	cmd.Flags().BoolVar(&lost, "lost", false, "free the old versions whose content is lost; cannot be undone")
@@ -98,11 +99,11 @@ func collect(ctx context.Context, c *client.Client, g *gc.Collector, a []string,
 ) {
 	switch {
 	case transient != "" && len(a) > 0:
-		return gc.Report{}, usageError{errors.New("gc: give a directory or --transient, not both")}
+		return gc.Report{}, cli.Usage(errors.New("gc: give a directory or --transient, not both"))
 	case transient != "":
 		n, err := strconv.ParseUint(transient, 16, 64)
 		if err != nil {
-			return gc.Report{}, usageError{fmt.Errorf("--transient %s: not an id", transient)}
+			return gc.Report{}, cli.Usage(fmt.Errorf("--transient %s: not an id", transient))
 		}
 		if now {
 			if err := c.Discard(ctx, eggs.InodeID(n)); err != nil {
@@ -114,7 +115,8 @@ func collect(ctx context.Context, c *client.Client, g *gc.Collector, a []string,
 	case len(a) == 1:
 		dir, err := fspath.Attr(eggsfs.New(c).WithContext(ctx), a[0])
 		if errors.Is(err, eggs.NotExist) {
-			return gc.Report{}, withAdvice(errorAt(a[0], err), "if it was removed, 'eggs gc --now' frees its space")
+			return gc.Report{}, cli.WithAdvice(cli.ErrorAt(a[0], err),
+				"if it was removed, 'eggs gc --now' frees its space")
 		}
 		if err != nil {
 			return gc.Report{}, err
@@ -130,7 +132,7 @@ type purgeTarget struct {
 	dir        eggs.InodeID
 }
 
-func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collector, paths []string, yes bool) (
+func collectNow(ctx context.Context, o *cli.Options, c *client.Client, g *gc.Collector, paths []string, yes bool) (
 	sum gc.Report, err error,
 ) {
 	var names []purgeTarget
@@ -141,9 +143,9 @@ func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collec
 		}
 		names = append(names, n)
 	}
-	defer o.sayStranded(ctx, c, names)
-	loss, err := o.countSpace(ctx, &space.Counter{Client: c, Past: true}, names...)
-	if err != nil || !o.announcePurge(loss) {
+	defer sayStranded(ctx, o, c, names)
+	loss, err := countSpace(ctx, o, &space.Counter{Client: c, Past: true}, names...)
+	if err != nil || !announcePurge(o, loss) {
 		return sum, err
 	}
 	if !yes {
@@ -157,7 +159,7 @@ func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collec
 	for _, n := range names {
 		r, failed := purge.Collect(ctx, n.dir, n.name)
 		sum.Add(r)
-		if err = cmp.Or(err, errorAt(n.path, failed)); failed != nil && r.Left == 0 && !r.Retained && !r.Locked {
+		if err = cmp.Or(err, cli.ErrorAt(n.path, failed)); failed != nil && r.Left == 0 && !r.Retained && !r.Locked {
 			break // what has to stay at one path does not keep the others from being freed
 		}
 	}
@@ -172,21 +174,21 @@ func purgeTargetOf(ctx context.Context, c *client.Client, p string) (purgeTarget
 	}
 	dir, name, err := c.NameOf(ctx, at)
 	if err != nil {
-		return purgeTarget{}, errorAt(at, err)
+		return purgeTarget{}, cli.ErrorAt(at, err)
 	}
 	versions, err := c.Versions(ctx, dir, name)
 	if err == nil && len(versions) == 0 {
 		err = eggs.NotExist
 	}
-	return purgeTarget{at, name, dir}, errorAt(at, err)
+	return purgeTarget{at, name, dir}, cli.ErrorAt(at, err)
 }
 
 // confirm asks the user at the terminal, and fails unless the answer is yes.
 func confirm(ctx context.Context, flag, question string) error {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return usageError{fmt.Errorf("gc %s: cannot ask for confirmation here: give --yes", flag)}
+		return cli.Usage(fmt.Errorf("gc %s: cannot ask for confirmation here: give --yes", flag))
 	}
-	agreed, err := askYesNo(ctx, question)
+	agreed, err := cli.AskYesNo(ctx, question)
 	if err == nil && !agreed {
 		return errors.New("nothing was freed")
 	}

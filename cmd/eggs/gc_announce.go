@@ -5,22 +5,23 @@ import (
 	"fmt"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/space"
 )
 
 // announcePurge says what 'gc --now' will remove and leave, and reports whether it has found any work.
-func (o *options) announcePurge(r *space.Report) (found bool) {
+func announcePurge(o *cli.Options, r *space.Report) (found bool) {
 	if r.LinkedOutside.Files > 0 {
-		o.say("the old versions of %s stay, for hard links outside these paths",
+		o.Say("the old versions of %s stay, for hard links outside these paths",
 			display.Count(r.LinkedOutside.Files, "file"))
 	}
 	if r.Retained.Files > 0 {
-		o.say("named snapshots or object locks keep %s", tallyText(r.Retained, "file"))
+		o.Say("named snapshots or object locks keep %s", tallyText(r.Retained, "file"))
 	}
 	if r.Deleted.Files+r.DeletedDirs+r.Retained.Files+r.RetainedDirs == 0 {
 		if r.LinkedOutside.Files == 0 {
-			o.say("nothing that was deleted there is kept")
+			o.Say("nothing that was deleted there is kept")
 		}
 		return false
 	}
@@ -28,9 +29,9 @@ func (o *options) announcePurge(r *space.Report) (found bool) {
 	if r.DeletedDirs > 0 {
 		loss += " and " + display.Count(r.DeletedDirs, "directory")
 	}
-	o.say("%s can't be restored after this", loss)
+	o.Say("%s can't be restored after this", loss)
 	if r.Deleted.Bytes > 0 {
-		o.say("that size counts each file and version in full, also what it shares with others, so less space may " +
+		o.Say("that size counts each file and version in full, also what it shares with others, so less space may " +
 			"be freed; 'eggs df' leaves out what a version shares with the next one")
 	}
 	return true
@@ -38,13 +39,13 @@ func (o *options) announcePurge(r *space.Report) (found bool) {
 
 // sayStranded names what the volumes among some targets still store for copies elsewhere. That is only advice, so it
 // ignores errors.
-func (o *options) sayStranded(ctx context.Context, c *client.Client, targets []purgeTarget) {
-	if o.quiet || o.json() {
+func sayStranded(ctx context.Context, o *cli.Options, c *client.Client, targets []purgeTarget) {
+	if o.Quiet || o.JSON() {
 		return
 	}
 	for _, t := range targets {
 		if stranded, _ := strandedAt(ctx, c, t.path); stranded != nil && stranded.Files > 0 {
-			o.say("%s", strandedText(t.path, *stranded))
+			o.Say("%s", strandedText(t.path, *stranded))
 		}
 	}
 }

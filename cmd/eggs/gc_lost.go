@@ -9,6 +9,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
@@ -20,19 +21,19 @@ import (
 )
 
 // collectLost is gc --lost.
-func (o *options) collectLost(ctx context.Context, c *client.Client, yes bool) (gc.Report, error) {
+func collectLost(ctx context.Context, o *cli.Options, c *client.Client, yes bool) (gc.Report, error) {
 	if !yes {
 		if err := confirm(ctx, "--lost", "Discard all lost old versions permanently?"); err != nil {
 			return gc.Report{}, err
 		}
 	}
-	return o.discardLost(ctx, c)
+	return discardLost(ctx, o, c)
 }
 
 // finishRestore follows the confirmation of a restore. The backup has old versions whose blocks were erased afterwards,
 // and the cluster would count as unavailable until those expire.
-func (o *options) finishRestore(ctx context.Context, c *client.Client) error {
-	r, err := o.discardLost(ctx, c)
+func finishRestore(ctx context.Context, o *cli.Options, c *client.Client) error {
+	r, err := discardLost(ctx, o, c)
 	if err == nil {
 		return nil
 	}
@@ -41,18 +42,18 @@ func (o *options) finishRestore(ctx context.Context, c *client.Client) error {
 	isProtected := eggs.KindOf(err) == eggs.Permission && (r.Retained || r.Locked)
 	switch {
 	case mustWait:
-		o.warn("%s: %s, and run 'eggs gc --lost'", rest, userMessage(err))
+		o.Warn("%s: %s, and run 'eggs gc --lost'", rest, cli.UserMessage(err))
 	case isProtected:
-		o.warn("%s: %s", rest, userMessage(err))
+		o.Warn("%s: %s", rest, cli.UserMessage(err))
 	default:
-		return plainError{fmt.Sprintf("%s: %s; run 'eggs gc --lost'", rest, userMessage(err)), err}
+		return cli.Plain(fmt.Sprintf("%s: %s; run 'eggs gc --lost'", rest, cli.UserMessage(err)), err)
 	}
 	return nil
 }
 
 // discardLost frees the old versions whose content is lost, and names each. Kind Busy while their blocks may yet be
 // found.
-func (o *options) discardLost(ctx context.Context, c *client.Client) (r gc.Report, err error) {
+func discardLost(ctx context.Context, o *cli.Options, c *client.Client) (r gc.Report, err error) {
 	if err := checkSearchEnded(ctx, c, "eggs.gc"); err != nil {
 		return r, err
 	}
@@ -82,17 +83,17 @@ func (o *options) discardLost(ctx context.Context, c *client.Client) (r gc.Repor
 				dir, dirPath = v.Dir, usage.DisplayPaths(ctx, c, []uint64{uint64(v.Dir)})[uint64(v.Dir)]
 			}
 			fmt.Fprintf(display.Stderr, "discarded a lost old version of %s (%s, of %s)\n", lostName(v, dirPath),
-				humanize.IBytes(uint64(v.Size)), formatChangeTime(new(v.Time.Std().UTC())))
+				humanize.IBytes(uint64(v.Size)), cli.FormatChangeTime(new(v.Time.Std().UTC())))
 		},
 	})
 	if r.Retained || r.Locked {
-		return r, plainError{keptText(r), err}
+		return r, cli.Plain(keptText(r), err)
 	}
 	if err != nil {
 		return r, err
 	}
 	if survey, err = checker.Survey(ctx); err == nil && survey.Any() {
-		o.warn("other files are still lost: 'eggs fsck' names them; replace current ones with " +
+		o.Warn("other files are still lost: 'eggs fsck' names them; replace current ones with " +
 			"'eggs undelete --lost /' or delete them, and run 'eggs gc --lost'")
 	}
 	return r, err
@@ -125,9 +126,9 @@ func lostName(v gc.LostVersion, dirPath string) string {
 	case v.Dir.IsAnchor():
 		return "a file with hard links"
 	case dirPath == "":
-		return fmt.Sprintf("%s in directory %s", quoted(v.Name), v.Dir)
+		return fmt.Sprintf("%s in directory %s", cli.Quoted(v.Name), v.Dir)
 	}
-	return quoted(path.Join(dirPath, v.Name))
+	return cli.Quoted(path.Join(dirPath, v.Name))
 }
 
 // keptText says why lost versions have stayed, and what to do.

@@ -3,11 +3,9 @@ package main
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // guesses has advice for the commands that people expect, and that have another name or program.
@@ -30,24 +28,4 @@ func unknownCommand(parent *cobra.Command, word string) error {
 		text += ": did you mean " + strings.Join(similar, " or ") + "?"
 	}
 	return errors.New(text)
-}
-
-// addJSONFlag adds --json, which sets --output.
-func addJSONFlag(f *pflag.FlagSet, output *string) {
-	f.BoolFunc("json", "the same as -o json", func(value string) error {
-		on, err := strconv.ParseBool(value)
-		if on {
-			*output = "json"
-		}
-		return err
-	})
-}
-
-// addDryRunFlag adds --dry-run, with the short form -n unless the command has that already.
-func addDryRunFlag(f *pflag.FlagSet, dryRun *bool, usage string) {
-	short := "n"
-	if f.ShorthandLookup(short) != nil {
-		short = ""
-	}
-	f.BoolVarP(dryRun, "dry-run", short, false, usage)
 }

@@ -5,14 +5,16 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"eggsfs/cmd/eggs/internal/cli"
 )
 
 // TestShortcutsOfAllCommands: what works for one command works for all.
 func TestShortcutsOfAllCommands(t *testing.T) {
-	o := &options{}
+	o := &cli.Options{}
 	root := newRoot(o)
 	eachCommand(root, func(cmd *cobra.Command) {
-		name := commandName(cmd)
+		name := cli.CommandName(cmd)
 		typed := strings.NewReplacer(" make", " create", " remove", " delete", " list", " ls").Replace(name)
 		if found, _, _ := root.Find(strings.Fields(typed)); found != cmd {
 			t.Errorf("%s is not %s", typed, name)
@@ -20,8 +22,8 @@ func TestShortcutsOfAllCommands(t *testing.T) {
 		if cmd.Flags().Lookup("dry-run") != nil && cmd.Flags().ShorthandLookup("n") == nil {
 			t.Errorf("%s has --dry-run, but no -n", name)
 		}
-		o.output = "table"
-		if cmd.InheritedFlags(); cmd.Flags().Parse([]string{"--json"}) != nil || !o.json() {
+		o.Output = "table"
+		if cmd.InheritedFlags(); cmd.Flags().Parse([]string{"--json"}) != nil || !o.JSON() {
 			t.Errorf("%s has no --json", name)
 		}
 	})
@@ -29,15 +31,15 @@ func TestShortcutsOfAllCommands(t *testing.T) {
 
 func TestGuesses(t *testing.T) {
 	s := newCommandScript(t)
-	s.run(exitOK, "snapshot create / a")
-	s.run(exitOK, "snapshot delete -n / a")
-	s.run(exitOK, "snapshot ls --json", `"name": "a"`)
-	s.run(exitOK, "find / --json", `"path":"/"`)
+	s.run(cli.ExitOK, "snapshot create / a")
+	s.run(cli.ExitOK, "snapshot delete -n / a")
+	s.run(cli.ExitOK, "snapshot ls --json", `"name": "a"`)
+	s.run(cli.ExitOK, "find / --json", `"path":"/"`)
 	for line, want := range map[string]string{
 		"mount": "eggsfuse", "quota /home": "policy set", "disk remove 1": "disk retire", "key delete k": "key revoke",
 		"snapshot mak / b": "did you mean make?", "restore /notes/todo.txt": "eggs undelete",
 		"key create --role reader k --json": "not supported",
 	} {
-		s.run(exitUsage, line, want)
+		s.run(cli.ExitUsage, line, want)
 	}
 }

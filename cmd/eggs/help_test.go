@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/cli"
 )
 
 // TestHelp keeps help the manual: every command says in a line what it does, and
@@ -26,29 +26,12 @@ func TestHelp(t *testing.T) {
 			walk(s)
 		}
 	}
-	root := newRoot(&options{})
+	root := newRoot(&cli.Options{})
 	walk(root)
 	if seen < 15 {
 		t.Fatalf("%d commands only", seen)
 	}
 	if !strings.Contains(root.Long, "Exit codes") {
 		t.Error("eggs help does not list the exit codes")
-	}
-}
-
-// TestExitCodes: scripts rely on them, so each kind keeps its own.
-func TestExitCodes(t *testing.T) {
-	for _, c := range []struct {
-		say  string
-		err  error
-		want int
-	}{
-		{"a path that is not absolute is usage", func() error { _, err := fspath.Clean("x"); return err }(), exitUsage},
-		{"a command's own code is kept", codeError{2}, 2},
-		{"no error is ok", nil, exitOK},
-	} {
-		if got := report(c.err); got != c.want {
-			t.Errorf("%s: %d, want %d", c.say, got, c.want)
-		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/testing/require"
@@ -19,16 +21,21 @@ func TestStatusNamesHosts(t *testing.T) {
 	st := &client.ClusterStatus{
 		Routes: &wire.Routes{Nodes: []*wire.RouteNode{{Id: up, Address: "a:1"}, {Id: down, Address: "a:2"}}},
 		Nodes: []*wire.NodeStatus{{
-			Id: up, Host: hostile, Events: []*wire.Event{{Time: 1, Text: hostile}},
-			Facts: &wire.Facts{Version: 1, Nodes: []*wire.NodeFact{{Id: down, Host: "db2"}}},
+			Id: up, Host: clitest.Hostile, Events: []*wire.Event{{Time: 1, Text: clitest.Hostile}},
+			Facts: &wire.Facts{
+				Version: 1, Nodes: []*wire.NodeFact{{Id: down, Host: "db2"}}, Disks: []*wire.DiskFact{{Id: 7, Node: down}},
+			},
 		}},
-		Problems: []*wire.Problem{{What: "node 22222222 does not answer"}, {What: hostile, Doing: hostile}},
+		Problems: []*wire.Problem{{What: "node 22222222 does not answer"}, {What: clitest.Hostile, Doing: clitest.Hostile}},
 	}
 	var out strings.Builder
 	require.NoError(t, printStatus(&out, st, nil))
-	checkEscaped(t, "status", out.String())
+	clitest.CheckEscaped(t, "status", out.String())
 	if !strings.Contains(out.String(), "node 22222222 (db2) does not") || !strings.Contains(out.String(), " db2\n") {
 		t.Errorf("status printed\n%s", &out)
+	}
+	if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), "down 0 - - - -") {
+		t.Errorf("status shows the disks of a node that is down as empty:\n%s", &out)
 	}
 }
 
@@ -51,14 +58,14 @@ func TestStatusOfFullCluster(t *testing.T) {
 // TestClientsReport: a list that may be incomplete says which nodes are missing, and is not a success.
 func TestClientsReport(t *testing.T) {
 	r := clientsReportOf(
-		[]client.ConnectedClient{{Host: hostile, Program: hostile, Version: hostile, MountPoint: hostile}, {Count: 2}},
+		[]client.ConnectedClient{{Host: clitest.Hostile, Program: clitest.Hostile, Version: clitest.Hostile, MountPoint: clitest.Hostile}, {Count: 2}},
 		map[eggs.NodeID]error{1: eggs.Unsupported, 2: errors.New("connection refused")}, display.Hosts{2: "db2"})
 	var err error
-	out := capture(t, func() { err = r.print(&options{}) }, &os.Stdout)
-	checkEscaped(t, "clients", out)
+	out := clitest.Capture(t, func() { err = r.print(&cli.Options{}) }, &os.Stdout)
+	clitest.CheckEscaped(t, "clients", out)
 	const want = "node 0000000000000001 did not list its clients: it is older than protocol 7\n" +
 		"node 0000000000000002 (db2) did not list its clients: connection refused"
-	if err == nil || exitCode(err) != exitPartly || userMessage(err) != want || !strings.Contains(out, "2 clients") {
+	if err == nil || cli.ExitCode(err) != cli.ExitPartly || cli.UserMessage(err) != want || !strings.Contains(out, "2 clients") {
 		t.Errorf("got %v after\n%s", err, out)
 	}
 }

@@ -10,27 +10,28 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 )
 
-func keyCommand(o *options) *cobra.Command {
+func keyCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "key", Short: "create and revoke restricted keys, and create or rotate the cluster key",
-		Args: args(cobra.NoArgs),
+		Args: cli.Args(cobra.NoArgs),
 		Long: `The cluster key has full access. Restricted keys are for mounts and programs that need
 less: a client key reads and writes files, a reader key only reads them. Neither can
 administer the cluster. Pass the key file with --key-file or EGGS_KEY_FILE.
 
-` + exitCodes,
+` + cli.ExitCodes,
 	}
 	cmd.AddCommand(keyNewCommand(o), keyMakeCommand(o), keyListCommand(o), keyRevokeCommand(o), keyRotateCommand(o))
 	return cmd
 }
 
-func keyMakeCommand(o *options) *cobra.Command {
+func keyMakeCommand(o *cli.Options) *cobra.Command {
 	var role, file, volume string
 	cmd := &cobra.Command{
-		Use: "make NAME", Short: "create a key file for a mount or a program", Args: args(cobra.ExactArgs(1)),
+		Use: "make NAME", Short: "create a key file for a mount or a program", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `make writes a new key file, readable only by you. Name the key after the machine or
 program that will use it, so that you know which one to revoke.
 
@@ -39,49 +40,50 @@ program that will use it, so that you know which one to revoke.
 
 With --volume the key reaches only that volume, and sees it as /.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs key make --role reader ci -o ci.key\n  eggs --key-file ci.key ls /\n" +
 			"  eggs key make --role client --volume /tenants/ann ann",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if role != "client" && role != "reader" {
-				return usageError{fmt.Errorf("--role %s: must be client or reader", role)}
+				return cli.Usage(fmt.Errorf("--role %s: must be client or reader", role))
 			}
-			if err := refuseFlags(cmd, "here: it writes a key file", "json"); err != nil {
+			if err := cli.RefuseFlags(cmd, "here: it writes a key file", "json"); err != nil {
 				return err
 			}
 			if file == "json" || file == "table" || file == "-" {
-				return usageError{fmt.Errorf("-o %s: this command takes the path of the new key file, as ./%[1]s",
-					file)}
+				return cli.Usage(fmt.Errorf("-o %s: this command takes the path of the new key file, as ./%[1]s",
+					file))
 			}
-			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+			return cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 				to := cmp.Or(file, a[0]+".key")
 				if cmd.Flags().Changed("volume") { // an empty value must not make a key for the whole tree
 					return makeVolumeKey(ctx, o, c, volume, role, a[0], to)
 				}
 				k, err := c.MakeKey(ctx, role, a[0], to)
 				if err == nil {
-					o.say("key %s of role %s is in %s; copy it to the machine that needs it", k.Name, k.Role, to)
+					o.Say("key %s of role %s is in %s; copy it to the machine that needs it", k.Name, k.Role, to)
 				}
 				return err
 			})(cmd, a)
 		},
 	}
 	cmd.Flags().StringVar(&role, "role", "", "client or reader")
-	cmd.Flags().Var((*targetFlag)(&volume), "volume", "path of the volume to confine the key to")
+	cmd.Flags().Var((*cli.TargetFlag)(&volume), "volume", "path of the volume to confine the key to")
 	cmd.Flags().StringVarP(&file, "output", "o", "", "output file (default NAME.key)")
 	return cmd
 }
 
 // makeVolumeKey makes a key that is confined to the volume at p.
-func makeVolumeKey(ctx context.Context, o *options, c *client.Client, p, role, name, file string) error {
-	volume, err := volumeAt(ctx, c, p)
+func makeVolumeKey(ctx context.Context, o *cli.Options, c *client.Client, p, role, name, file string) error {
+	volume, err := cli.VolumeAt(ctx, c, p)
 	if err != nil {
 		return cmp.Or(checkHasVolumes(ctx, c), err)
 	}
 	if _, err := c.MakeVolumeKey(ctx, volume, role, name, file); err != nil {
 		return err
 	}
-	o.say("key %s of role %s for volume %s is in %s; copy it to the machine that needs it", name, role, quoted(p), file)
+	o.Say("key %s of role %s for volume %s is in %s; copy it to the machine that needs it", name, role, cli.Quoted(p),
+		file)
 	if role == "client" {
 		warnOfOldMounts(ctx, c)
 	}
@@ -123,9 +125,9 @@ type keyRow struct {
 	Volume   string `json:"volume,omitempty"`
 }
 
-func keyListCommand(o *options) *cobra.Command {
+func keyListCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "list restricted keys and their state", Args: args(cobra.NoArgs),
+		Use: "list", Short: "list restricted keys and their state", Args: cli.Args(cobra.NoArgs),
 		Long: `list shows the client and reader keys, each with its state:
 
   valid      nodes accept it
@@ -136,8 +138,8 @@ func keyListCommand(o *options) *cobra.Command {
 
 VOLUME is the path of the volume to which a key is confined, or its id if it was removed.
 
-` + exitCodes,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+` + cli.ExitCodes,
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 			keys, err := c.Keys(ctx)
 			if err != nil {
 				return err
@@ -157,34 +159,34 @@ VOLUME is the path of the volume to which a key is confined, or its id if it was
 				}
 				rows = append(rows, r)
 			}
-			if o.json() {
-				return printJSON(rows)
+			if o.JSON() {
+				return cli.PrintJSON(rows)
 			}
-			w := newTable(stdout, "NAME\tROLE\tID\tMADE\tREVOKED\tSTATE\tVOLUME")
+			w := cli.NewTable(cli.Stdout, "NAME\tROLE\tID\tMADE\tREVOKED\tSTATE\tVOLUME")
 			for i, r := range rows {
 				if r.Revoked != "" {
 					r.Revoked = keys[i].Revoked.Std().Format(time.DateTime)
 				}
 				r.Made = keys[i].Made.Std().Format(time.DateTime)
 				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, r.Role, r.ID, r.Made,
-					cmp.Or(r.Revoked, "-"), r.State, printed(cmp.Or(r.Volume, r.VolumeID, "-")))
+					cmp.Or(r.Revoked, "-"), r.State, cli.Printed(cmp.Or(r.Volume, r.VolumeID, "-")))
 			}
 			return w.Flush()
 		}),
 	}
 }
 
-func keyRevokeCommand(o *options) *cobra.Command {
+func keyRevokeCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
-		Use: "revoke NAME", Short: "revoke a key permanently", Args: args(cobra.ExactArgs(1)),
+		Use: "revoke NAME", Short: "revoke a key permanently", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `revoke makes all nodes reject a key, specified by name or id, and closes its connections
 within seconds. The name can then be reused for a new key.
 
-` + exitCodes,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+` + cli.ExitCodes,
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			err := c.RevokeKey(ctx, a[0])
 			if err == nil {
-				o.say("key %s is revoked", a[0])
+				o.Say("key %s is revoked", a[0])
 			}
 			return err
 		}),

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/require"
@@ -14,7 +15,7 @@ import (
 func TestKeyNew(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "cluster.key")
 	run := func(path string) error {
-		cmd := keyNewCommand(&options{quiet: true})
+		cmd := keyNewCommand(&cli.Options{Quiet: true})
 		return cmd.RunE(cmd, []string{path})
 	}
 	require.NoError(t, run(file))
@@ -29,7 +30,7 @@ func TestKeyNew(t *testing.T) {
 	if kept, err := auth.LoadKey(file); err != nil || kept.ID() != key.ID() {
 		t.Errorf("the key was replaced: %v", err)
 	}
-	if err := run("-"); !isUsage(err) {
+	if err := run("-"); !cli.IsUsage(err) {
 		t.Errorf("standard output: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 )
 
 // rotation is what `eggs key rotate` prints as JSON.
@@ -17,10 +18,10 @@ type rotation struct {
 	Finished bool   `json:"finished"`
 }
 
-func keyRotateCommand(o *options) *cobra.Command {
+func keyRotateCommand(o *cli.Options) *cobra.Command {
 	var finish bool
 	cmd := &cobra.Command{
-		Use: "rotate", Short: "rotate the cluster key without downtime", Args: args(cobra.NoArgs),
+		Use: "rotate", Short: "rotate the cluster key without downtime", Args: cli.Args(cobra.NoArgs),
 		Long: `rotate generates a new cluster key, distributes it to the nodes one at a time, and writes
 it to your key file. Mounts and programs keep working with the old key. Copy your key file
 to every place that needs the cluster key, then run --finish to invalidate the old one.
@@ -29,10 +30,10 @@ It can be interrupted at any time, and resumes when run again. The old key stays
 a node is unreachable or cannot write its key file. With a copy of the key file from a
 rotation that was finished elsewhere, rotate starts a new rotation.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs key rotate\n  eggs key rotate --finish",
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
-			before, err := client.ReadKeyFile(o.keyFile)
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+			before, err := client.ReadKeyFile(o.KeyFile)
 			if err != nil {
 				return err
 			}
@@ -40,18 +41,18 @@ rotation that was finished elsewhere, rotate starts a new rotation.
 			switch {
 			case err != nil:
 				return err
-			case o.json():
-				return printJSON(rotation(r))
+			case o.JSON():
+				return cli.PrintJSON(rotation(r))
 			case finish && !before.Rotating:
-				o.say("nothing changed: the rotation from key %s to %s was already finished", r.Old, r.New)
+				o.Say("nothing changed: the rotation from key %s to %s was already finished", r.Old, r.New)
 			case finish:
-				o.say("every node refuses the old key %s; %s has the new one, %s", r.Old, r.File, r.New)
+				o.Say("every node refuses the old key %s; %s has the new one, %s", r.Old, r.File, r.New)
 			case before.ID == r.New:
-				o.say("no key was made: the rotation from key %s to %s was under way, and every node accepts both\n"+
+				o.Say("no key was made: the rotation from key %s to %s was under way, and every node accepts both\n"+
 					"'eggs key rotate --finish' ends the old one; to replace %[2]s too, rotate again after that",
 					r.Old, r.New)
 			default:
-				o.say("every node has the new key %s, and still accepts %s\ncopy %s to where the cluster's key is "+
+				o.Say("every node has the new key %s, and still accepts %s\ncopy %s to where the cluster's key is "+
 					"needed; then 'eggs key rotate --finish' ends the old one", r.New, r.Old, r.File)
 			}
 			return nil

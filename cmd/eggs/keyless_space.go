@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/undelete"
@@ -24,7 +25,7 @@ type mountUsage struct {
 	failed []error
 }
 
-func (o *options) duOnMount(ctx context.Context, paths []string, depth int) error {
+func duOnMount(ctx context.Context, o *cli.Options, paths []string, depth int) error {
 	var u mountUsage
 	for _, p := range paths {
 		switch info, err := os.Lstat(p); {
@@ -37,11 +38,11 @@ func (o *options) duOnMount(ctx context.Context, paths []string, depth int) erro
 		}
 	}
 	if len(u.lines) > 0 {
-		if err := cmp.Or(ctx.Err(), o.printUsageLines(u.lines)); err != nil {
+		if err := cmp.Or(ctx.Err(), printUsageLines(o, u.lines)); err != nil {
 			return err
 		}
 	}
-	return allOf(len(u.lines)+len(u.failed), u.failed)
+	return cli.AllOf(len(u.lines)+len(u.failed), u.failed)
 }
 
 func (u *mountUsage) add(ctx context.Context, dir string, depth int) {
@@ -64,7 +65,7 @@ func (u *mountUsage) add(ctx context.Context, dir string, depth int) {
 	u.lines = append(u.lines, dirUsage(dir, used))
 }
 
-func (o *options) dfOnMount(_ context.Context, paths []string) error {
+func dfOnMount(_ context.Context, o *cli.Options, paths []string) error {
 	var r dfReport
 	for _, p := range paths {
 		if info, err := os.Stat(p); err == nil && !info.IsDir() {
@@ -85,7 +86,7 @@ func (o *options) dfOnMount(_ context.Context, paths []string) error {
 		}
 		r.Paths = append(r.Paths, line)
 	}
-	return o.printSpace(r)
+	return printSpace(o, r)
 }
 
 func quotasOnMount(dir string, quotas []client.Quota) []quotaLine {
@@ -97,7 +98,7 @@ func localPathsAbove(dir string) func(eggs.InodeID) string {
 	return func(id eggs.InodeID) string { return keyless.FindAbove(dir, id) }
 }
 
-func (o *options) policyOnMount(_ context.Context, a []string) error {
+func policyOnMount(_ context.Context, o *cli.Options, a []string) error {
 	p, err := keyless.Policy(a[0])
 	if err != nil {
 		return err
@@ -106,19 +107,19 @@ func (o *options) policyOnMount(_ context.Context, a []string) error {
 	if err != nil {
 		return err
 	}
-	return o.showPolicies(p.Tags, nil, quotasOnMount(a[0], p.Quotas), budgets)
+	return showPolicies(o, p.Tags, nil, quotasOnMount(a[0], p.Quotas), budgets)
 }
 
-func (o *options) setPolicyOnMount(cmd *cobra.Command, a []string) error {
+func setPolicyOnMount(o *cli.Options, cmd *cobra.Command, a []string) error {
 	if _, _, _, err := policytags.Parse(a[1:]); err != nil {
-		return usageError{err}
+		return cli.Usage(err)
 	}
 	value, isFiles := strings.CutPrefix(a[1], "files=")
 	if len(a) == 2 && isFiles && slices.Contains(mountctl.FilesValues, value) {
-		return o.onMounts(func(context.Context, []string) error { return keyless.SetFiles(a[0], value) })(cmd, a[:1])
+		return o.OnMounts(func(context.Context, []string) error { return keyless.SetFiles(a[0], value) })(cmd, a[:1])
 	}
-	if missing := o.missingKey(); missing != nil {
-		return needsKey("all tags but files=changeable, write-once and inherit are for administrators", missing)
+	if missing := o.MissingKey(); missing != nil {
+		return cli.NeedsKey("all tags but files=changeable, write-once and inherit are for administrators", missing)
 	}
-	return errNotThroughMount
+	return cli.ErrNotThroughMount
 }

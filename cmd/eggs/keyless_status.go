@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/cmd/eggs/internal/mountpath"
 	"eggsfs/eggs"
@@ -22,34 +23,11 @@ import (
 	"eggsfs/internal/mount/mountctl"
 )
 
-const (
-	// homeTime is how long status waits for settings on a mount. A leader change takes less.
-	homeTime = 2 * time.Second
-	// explainTime bounds the search for what has filled the quotas, since a user is waiting.
-	explainTime = 10 * time.Second
-)
-
-// avoidSilentHome makes this process ignore the user's settings and key if they are on a mount that does not answer.
-func (o *options) avoidSilentHome() {
-	dir, err := os.UserConfigDir()
-	if _, mounted := mountpath.Read(mountTable).Locate(dir); err != nil || !mounted {
-		return
-	}
-	_, err = keyless.Within(homeTime, func() ([]byte, error) {
-		_, _ = os.ReadFile(filepath.Join(dir, "eggsfs", "eggs.yaml")) // only the wait matters
-		return os.ReadFile(filepath.Join(dir, "eggsfs", "cluster.key"))
-	})
-	if err == keyless.ErrSilent {
-		o.say("note: %s does not answer, so settings and keys in it are ignored", quoted(dir))
-		os.Setenv("XDG_CONFIG_HOME", "/etc")
-	}
-}
-
 // mountsReport is the status without a key. It has the fields of statusReport that a mount can tell.
 type mountsReport struct {
 	Health   string          `json:"health"` // available or unavailable
 	Problems []statusProblem `json:"problems"`
-	Mounts   []pathField     `json:"mounts"`
+	Mounts   []cli.PathField `json:"mounts"`
 	Refused  []refusalItem   `json:"refused"`
 	Lost     []lossItem      `json:"lost"`
 	Notes    []string        `json:"notes"`
@@ -58,7 +36,7 @@ type mountsReport struct {
 
 // refusalItem is one of the user's calls that a mount has refused.
 type refusalItem struct {
-	pathField
+	cli.PathField
 	Time   time.Time       `json:"time"`
 	Count  int             `json:"count"`
 	Call   string          `json:"call"`
@@ -68,14 +46,14 @@ type refusalItem struct {
 }
 
 func refusalItemOf(r mountctl.Refusal, remedy string) refusalItem {
-	return refusalItem{fieldOf(string(r.Path)), r.Time.UTC(), r.Count, r.Call, r.Reason, r.Cause, remedy}
+	return refusalItem{cli.FieldOf(string(r.Path)), r.Time.UTC(), r.Count, r.Call, r.Reason, r.Cause, remedy}
 }
 
-func (o *options) statusOfMounts(cmd *cobra.Command, _ []string) error {
-	table := mountpath.Read(mountTable)
+func statusOfMounts(o *cli.Options, cmd *cobra.Command) error {
+	table := mountpath.Read(cli.MountTable)
 	mounts := keyless.AskMounts(table)
 	if len(mounts) == 0 {
-		return needsKey("this machine has no mount of EggsFS for you", o.missingKey())
+		return cli.NeedsKey("this machine has no mount of EggsFS for you", o.MissingKey())
 	}
 	if !slices.ContainsFunc(mounts, func(m keyless.Mount) bool { return m.Err != keyless.ErrOldMount }) {
 		return keyless.Fail("read the state of", mounts[0].Path, keyless.ErrOldMount)
@@ -86,18 +64,18 @@ func (o *options) statusOfMounts(cmd *cobra.Command, _ []string) error {
 		r.add(cmd.Context(), m)
 	}
 	r.addBudgets(table)
-	if o.json() {
-		return printJSON(r)
+	if o.JSON() {
+		return cli.PrintJSON(r)
 	}
 	r.print()
 	return nil
 }
 
 func (r *mountsReport) add(ctx context.Context, m keyless.Mount) {
-	r.Mounts = append(r.Mounts, fieldOf(m.Path))
+	r.Mounts = append(r.Mounts, cli.FieldOf(m.Path))
 	p := problemOfMount(m)
 	if p.What != "" {
-		p.What, p.Subject = "mount "+quoted(m.Path)+": "+p.What, m.Path
+		p.What, p.Subject = "mount "+cli.Quoted(m.Path)+": "+p.What, m.Path
 		r.Problems = append(r.Problems, p)
 	}
 	for _, x := range m.Refused {
@@ -109,13 +87,13 @@ func (r *mountsReport) add(ctx context.Context, m keyless.Mount) {
 		r.Health = client.Unavailable
 		return
 	}
-	notes, err := keyless.Within(explainTime, func() ([]string, error) {
-		ctx, cancel := context.WithTimeout(ctx, explainTime/2)
+	notes, err := keyless.Within(cli.ExplainTime, func() ([]string, error) {
+		ctx, cancel := context.WithTimeout(ctx, cli.ExplainTime/2)
 		defer cancel()
 		return explainQuotas(ctx, m.Refused), nil
 	})
 	if err != nil {
-		notes = []string{fmt.Sprintf("read the quotas on %s: %v", quoted(m.Path), err)}
+		notes = []string{fmt.Sprintf("read the quotas on %s: %v", cli.Quoted(m.Path), err)}
 	}
 	r.Notes = append(r.Notes, notes...)
 }
@@ -130,7 +108,7 @@ func (r *mountsReport) addBudgets(table mountpath.Table) {
 			continue
 		}
 		// The directory may be unreadable or in a snapshot, which is no problem of the mount.
-		budgets, _ := keyless.Within(homeTime, func() ([]budgetLine, error) { return budgetsOnMount(dir) })
+		budgets, _ := keyless.Within(cli.HomeTime, func() ([]budgetLine, error) { return budgetsOnMount(dir) })
 		for _, b := range budgets {
 			if !slices.ContainsFunc(r.Budgets, func(x budgetLine) bool { return x.Path == b.Path }) {
 				r.Budgets = append(r.Budgets, b)
@@ -142,7 +120,7 @@ func (r *mountsReport) addBudgets(table mountpath.Table) {
 func problemOfMount(m keyless.Mount) statusProblem {
 	waiting := "no call is waiting"
 	if m.Waiting > 0 {
-		waiting = fmt.Sprintf("%s waiting, since %s", display.Count(m.Waiting, "call"), localTime(m.Since))
+		waiting = fmt.Sprintf("%s waiting, since %s", display.Count(m.Waiting, "call"), cli.LocalTime(m.Since))
 	}
 	switch {
 	case errors.Is(m.Err, keyless.ErrOldMount):
@@ -167,8 +145,6 @@ func problemOfMount(m keyless.Mount) statusProblem {
 	}
 	return statusProblem{}
 }
-
-func localTime(t time.Time) string { return t.Local().Format(time.DateTime) }
 
 func remedyOf(r mountctl.Refusal) string {
 	dir := "DIRECTORY"
@@ -199,33 +175,33 @@ func remedyOf(r mountctl.Refusal) string {
 func (r *mountsReport) print() {
 	var paths []string
 	for _, m := range r.Mounts {
-		paths = append(paths, quoted(m.Path))
+		paths = append(paths, cli.Quoted(m.Path))
 	}
-	fmt.Fprintf(stdout, "%s; mounts asked: %s\n", r.Health, strings.Join(paths, ", "))
+	fmt.Fprintf(cli.Stdout, "%s; mounts asked: %s\n", r.Health, strings.Join(paths, ", "))
 	for _, p := range r.Problems {
-		fmt.Fprintf(stdout, "\n%s\n", p.What)
+		fmt.Fprintf(cli.Stdout, "\n%s\n", p.What)
 		if p.Doing != "" {
-			fmt.Fprintf(stdout, "  %s\n", p.Doing)
+			fmt.Fprintf(cli.Stdout, "  %s\n", p.Doing)
 		}
 	}
 	if len(r.Lost) > 0 {
-		fmt.Fprintln(stdout)
-		printLossItems(stdout, r.Lost)
+		fmt.Fprintln(cli.Stdout)
+		printLossItems(cli.Stdout, r.Lost)
 	} else if len(r.Refused) == 0 {
-		fmt.Fprintln(stdout, "\nno refused call of yours is recorded on this machine")
+		fmt.Fprintln(cli.Stdout, "\nno refused call of yours is recorded on this machine")
 	}
 	for i, x := range r.Refused {
 		if i == 0 || x.Remedy != r.Refused[i-1].Remedy {
-			fmt.Fprintln(stdout)
+			fmt.Fprintln(cli.Stdout)
 		}
-		fmt.Fprintf(stdout, "%s  %s of %s refused %s: %s\n", localTime(x.Time), x.Call,
-			cmp.Or(quoted(x.Path), "a file"), display.Count(x.Count, "time"), display.Line(x.Cause))
+		fmt.Fprintf(cli.Stdout, "%s  %s of %s refused %s: %s\n", cli.LocalTime(x.Time), x.Call,
+			cmp.Or(cli.Quoted(x.Path), "a file"), display.Count(x.Count, "time"), display.Line(x.Cause))
 		if i == len(r.Refused)-1 || x.Remedy != r.Refused[i+1].Remedy {
-			fmt.Fprintf(stdout, "  %s\n", x.Remedy)
+			fmt.Fprintf(cli.Stdout, "  %s\n", x.Remedy)
 		}
 	}
 	if notes := slices.Concat(r.Notes, budgetNotes(r.Budgets)); len(notes) > 0 {
-		fmt.Fprintf(stdout, "\n%s\n", strings.Join(notes, "\n"))
+		fmt.Fprintf(cli.Stdout, "\n%s\n", strings.Join(notes, "\n"))
 	}
 }
 
@@ -261,9 +237,9 @@ func explainStored(ctx context.Context, q client.Quota, dir string) (notes []str
 	notes = append(notes, fmt.Sprintf("deleted, replaced and unfinished files take %s of that until they expire, or "+
 		"your administrator purges them", humanize.IBytes(uint64(q.Stored-q.Used.Bytes))))
 	for _, x := range keyless.LargestRetained(ctx, dir) {
-		notes = append(notes, fmt.Sprintf("  %s: up to %s in %s, which expire from %s to %s", quoted(x.Path),
+		notes = append(notes, fmt.Sprintf("  %s: up to %s in %s, which expire from %s to %s", cli.Quoted(x.Path),
 			humanize.IBytes(uint64(x.Bytes)), display.Count(x.Versions, "old version"),
-			localTime(x.FirstExpiry.Std()), localTime(x.LastExpiry.Std())))
+			cli.LocalTime(x.FirstExpiry.Std()), cli.LocalTime(x.LastExpiry.Std())))
 	}
 	if ctx.Err() != nil {
 		notes = append(notes, "  the search was cut short: 'eggs du' shows the deleted bytes of each directory")

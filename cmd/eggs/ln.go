@@ -10,15 +10,16 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
 
-func lnCommand(o *options) *cobra.Command {
+func lnCommand(o *cli.Options) *cobra.Command {
 	var symbolic bool
 	cmd := &cobra.Command{
-		Use: "ln SOURCE PATH", Short: "create a hard link or a symlink", Args: args(cobra.ExactArgs(2)),
+		Use: "ln SOURCE PATH", Short: "create a hard link or a symlink", Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `ln gives the file or symlink SOURCE the additional name PATH, or a name in PATH if that is
 a directory. It never replaces a name. With -s it creates a symlink whose target is SOURCE.
 
@@ -26,10 +27,10 @@ All names of a file share its content and attributes, and a write on a mount sho
 S3, 'eggs put' and 'eggs cp' replace only the name that they are given. The file keeps the
 policies that its directory had at its first link; 'eggs policy set FILE' changes them.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: `  eggs ln /runs/42/model.bin /models/best.bin
   eggs ln -s ../runs/42 /models/latest`,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			fsys := eggsfs.New(c).WithContext(ctx)
 			if !symbolic {
 				return hardLink(fsys, a[0], a[1])
@@ -38,7 +39,7 @@ policies that its directory had at its first link; 'eggs policy set FILE' change
 			if err != nil {
 				return err
 			}
-			return errorAt(a[1], fsys.Symlink(a[0], name))
+			return cli.ErrorAt(a[1], fsys.Symlink(a[0], name))
 		}),
 	}
 	cmd.Flags().BoolVarP(&symbolic, "symbolic", "s", false, "create a symlink")
@@ -57,9 +58,9 @@ func hardLink(fsys *eggsfs.FS, source, to string) error {
 	switch err = fsys.Link(old, name); {
 	case errors.Is(err, eggs.Busy):
 		why := strings.TrimPrefix(display.ErrorText(display.RootCause(err)), eggs.Exist.String()+": ")
-		return plainError{quoted(source) + ": " + why, err}
+		return cli.Plain(cli.Quoted(source)+": "+why, err)
 	case errors.Is(err, eggs.NotExist), errors.Is(err, eggs.IsDir), errors.Is(err, eggs.Permission):
-		return errorAt(source, err)
+		return cli.ErrorAt(source, err)
 	}
-	return errorAt(to, err)
+	return cli.ErrorAt(to, err)
 }

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
@@ -19,10 +19,10 @@ import (
 
 // copies are the commands that make a file of this machine; of backup it is only the end, since a backup needs real
 // nodes.
-func copies(c *client.Client) map[string]func(ctx context.Context, to string) error {
+func copies(t *testing.T, w *memcluster.World) map[string]func(ctx context.Context, to string) error {
 	return map[string]func(ctx context.Context, to string) error{
-		"get": func(_ context.Context, to string) error {
-			return (&options{quiet: true}).get(eggsfs.New(c), "/f", to)
+		"get": func(ctx context.Context, to string) error {
+			return execute(ctx, []string{"get", "-q", "/f", to, "--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)})
 		},
 		"backup": func(_ context.Context, to string) error {
 			f, err := transfer.CreateLocal(to)
@@ -41,9 +41,10 @@ func copies(c *client.Client) map[string]func(ctx context.Context, to string) er
 // TestCopyIntoPipe: "eggs get /big /dev/null" leaves /dev/null what it is. A pipe stands for it, since a test that
 // fails must not take a device from the machine.
 func TestCopyIntoPipe(t *testing.T) {
-	c := memcluster.New(t, memcluster.Config{}).Client()
-	write(t, c, eggs.Root, "f", "text")
-	for command, make := range copies(c) {
+	w := memcluster.New(t, memcluster.Config{})
+	c := w.Client()
+	clitest.Write(t, c, eggs.Root, "f", "text")
+	for command, make := range copies(t, w) {
 		pipe := filepath.Join(t.TempDir(), "pipe")
 		require.NoError(t, unix.Mkfifo(pipe, 0o600))
 		r, err := os.OpenFile(pipe, os.O_RDWR, 0) // so that nobody waits for the other end
@@ -63,8 +64,9 @@ func TestCopyIntoPipe(t *testing.T) {
 // TestCopyIsPrivate: a copy may be read by those who may read the file, also where it replaces one that all could read;
 // a backup, which has everything's names, by nobody else.
 func TestCopyIsPrivate(t *testing.T) {
-	c := memcluster.New(t, memcluster.Config{}).Client()
-	write(t, c, eggs.Root, "f", "text")
+	w := memcluster.New(t, memcluster.Config{})
+	c := w.Client()
+	clitest.Write(t, c, eggs.Root, "f", "text")
 	a, err := c.Walk(t.Context(), "/f")
 	require.NoError(t, err)
 	for _, x := range []struct {
@@ -77,7 +79,7 @@ func TestCopyIsPrivate(t *testing.T) {
 		file, link := filepath.Join(dir, "file"), filepath.Join(dir, "link")
 		require.NoError(t, os.WriteFile(file, nil, 0o644))
 		require.NoError(t, os.Symlink("file", link))
-		require.NoError(t, copies(c)[x.command](t.Context(), link))
+		require.NoError(t, copies(t, w)[x.command](t.Context(), link))
 		if st, err := os.Lstat(file); err != nil || st.Mode() != fs.FileMode(x.want) || st.Size() == 0 {
 			t.Errorf("eggs %s of a file of mode %o made one of mode %v, %v", x.command, x.mode, st.Mode(), err)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -49,10 +50,10 @@ type heldRow struct {
 	SilentSeconds uint32    `json:"silent_seconds"`
 }
 
-func locksCommand(o *options) *cobra.Command {
+func locksCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use: "locks [PATH]", Short: "list which clients hold locks, names and directories",
-		Args: args(cobra.MaximumNArgs(1)),
+		Args: cli.Args(cobra.MaximumNArgs(1)),
 		Long: `locks lists what clients hold at or below PATH (default: /):
 
   flock, fcntl   a lock; PID is a process on HOST that holds it, and USER is its user id
@@ -67,11 +68,11 @@ SILENT is the time since the client's last heartbeat, which it sends every 5 s. 
 is evicted as soon as it is in another client's way; "eggs evict" does that at once.
 Locks that are local to a mount are not listed.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: `  eggs locks /projects/db
   eggs locks -o json | jq '.held[] | select(.silent_seconds > 10)'`,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-			below, anchor, err := realPath(ctx, c, orRoot(paths)[0])
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+			below, anchor, err := realPath(ctx, c, cli.OrRoot(paths)[0])
 			if err != nil {
 				return err
 			}
@@ -79,10 +80,10 @@ Locks that are local to a mount are not listed.
 			if err != nil {
 				return explainLocalLocks(err)
 			}
-			if o.json() {
-				return printJSON(r)
+			if o.JSON() {
+				return cli.PrintJSON(r)
 			}
-			return r.printTable(stdout)
+			return r.printTable(cli.Stdout)
 		}),
 	}
 }
@@ -106,11 +107,7 @@ func realPath(ctx context.Context, c *client.Client, p string) (string, eggs.Ino
 		return "", 0, err
 	}
 	dir, err := c.PathOf(ctx, a.ID)
-	return dir + name, anchor, errorAt(p, err)
-}
-
-func isAtOrBelow(p, top string) bool {
-	return strings.HasPrefix(p+"/", strings.TrimSuffix(top, "/")+"/")
+	return dir + name, anchor, cli.ErrorAt(p, err)
 }
 
 // locksReportOf lists what is held at or below a real path. If anchor is not 0, the path is a hard link, and the locks
@@ -140,7 +137,7 @@ func locksReportOf(ctx context.Context, c *client.Client, top string, anchor egg
 				return r, err
 			}
 		}
-		if p := paths[dir]; !isAtOrBelow(p, top) && p != top[:max(0, strings.LastIndex(top, "/"))] {
+		if p := paths[dir]; !cli.IsAtOrBelow(p, top) && p != top[:max(0, strings.LastIndex(top, "/"))] {
 			continue
 		}
 		now := []*wire.Registration{x}
@@ -152,10 +149,10 @@ func locksReportOf(ctx context.Context, c *client.Client, top string, anchor egg
 		for _, x := range now {
 			rows := rowsOf(x, paths[dir])
 			for i := 0; dir.IsAnchor() && i < len(rows); i++ {
-				rows[i].Path, rows[i].ExactPath = paths[dir], unlessUTF8(paths[dir])
+				rows[i].Path, rows[i].ExactPath = paths[dir], cli.UnlessUTF8(paths[dir])
 			}
 			r.Held = append(r.Held, slices.DeleteFunc(rows, func(row heldRow) bool {
-				return !isAtOrBelow(row.Path, top) && row.Kind != "delegation"
+				return !cli.IsAtOrBelow(row.Path, top) && row.Kind != "delegation"
 			})...)
 		}
 	}
@@ -178,10 +175,10 @@ func rowsOf(x *wire.Registration, dir string) (rows []heldRow) {
 	p := x.GetProcess()
 	add := func(path, kind string) *heldRow {
 		rows = append(rows, heldRow{
-			Path: path, ExactPath: unlessUTF8(path), Kind: kind,
+			Path: path, ExactPath: cli.UnlessUTF8(path), Kind: kind,
 			Client: client.ClientID(x.GetId().GetClient()).String(),
 			Host:   p.GetHost(), Program: p.GetProgram(), PID: p.GetPid(), MountPoint: string(p.GetMountPoint()),
-			ExactMount: unlessUTF8(string(p.GetMountPoint())), Since: eggs.Time(x.Since).Std().UTC(),
+			ExactMount: cli.UnlessUTF8(string(p.GetMountPoint())), Since: eggs.Time(x.Since).Std().UTC(),
 			SilentSeconds: x.SilentSeconds,
 		})
 		return &rows[len(rows)-1]
@@ -218,7 +215,7 @@ func rowsOf(x *wire.Registration, dir string) (rows []heldRow) {
 }
 
 func (r locksReport) printTable(out io.Writer) error {
-	w := newTable(out, "PATH\tKIND\tMODE\tBYTES\tUSER\tPID\tCLIENT\tHOST\tPROGRAM\tSILENT\tMOUNT POINT")
+	w := cli.NewTable(out, "PATH\tKIND\tMODE\tBYTES\tUSER\tPID\tCLIENT\tHOST\tPROGRAM\tSILENT\tMOUNT POINT")
 	for _, x := range r.Held {
 		bytes, user, pid := "-", "-", "-"
 		switch {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -26,8 +28,13 @@ func TestLocksAndEvict(t *testing.T) {
 		return out
 	}
 	held := func(path string) (list []string) {
-		var r locksReport
-		require.NoError(t, json.Unmarshal([]byte(run(exitOK, "locks -o json "+path)), &r))
+		var r struct {
+			Held []struct {
+				Client, Path, Kind, Mode string
+				LockerPID                uint32 `json:"locker_pid"`
+			}
+		}
+		require.NoError(t, json.Unmarshal([]byte(run(cli.ExitOK, "locks -o json "+path)), &r))
 		for _, x := range r.Held {
 			if x.Client == c.ID().String() {
 				list = append(list, fmt.Sprint(x.Path, " ", x.Kind, " ", x.Mode, " ", x.LockerPID))
@@ -35,8 +42,8 @@ func TestLocksAndEvict(t *testing.T) {
 		}
 		return list
 	}
-	run(exitOK, "mkdir /d /d2")
-	run(exitOK, "ln -s d /link")
+	run(cli.ExitOK, "mkdir /d /d2")
+	run(cli.ExitOK, "ln -s d /link")
 	dir, err := c.Walk(t.Context(), "/d")
 	require.NoError(t, err)
 	for name, kind := range map[string]client.LockKind{"L": client.Flock, "db": client.Fcntl} {
@@ -51,12 +58,12 @@ func TestLocksAndEvict(t *testing.T) {
 			t.Errorf("eggs locks %s: %s, want %s", path, got, want)
 		}
 	}
-	if out := run(exitOK, "locks /d/L"); !strings.Contains(out, " 1201  7 ") {
+	if out := run(cli.ExitOK, "locks /d/L"); !strings.Contains(out, " 1201  7 ") {
 		t.Errorf("locks does not name user and process:\n%s", out)
 	}
-	run(exitNotFound, "locks /no/x")
-	run(exitNotFound, "evict nobody")
-	if out := run(exitOK, "evict -o json "+c.ID().String()[:12]); !strings.Contains(out, `"directories": 1`) {
+	run(cli.ExitNotFound, "locks /no/x")
+	run(cli.ExitNotFound, "evict nobody")
+	if out := run(cli.ExitOK, "evict -o json "+c.ID().String()[:12]); !strings.Contains(out, `"directories": 1`) {
 		t.Errorf("evict printed %s", out)
 	}
 	if got := held(""); got != nil {
@@ -67,20 +74,20 @@ func TestLocksAndEvict(t *testing.T) {
 // TestLocksTable: nothing that a client reports can forge a line.
 func TestLocksTable(t *testing.T) {
 	x := &wire.Registration{
-		Id: &wire.RegistrationId{Client: 0xab}, Reserved: []string{hostile},
-		Process: &wire.Process{Host: hostile, Program: hostile, MountPoint: []byte(hostile)},
+		Id: &wire.RegistrationId{Client: 0xab}, Reserved: []string{clitest.Hostile},
+		Process: &wire.Process{Host: clitest.Hostile, Program: clitest.Hostile, MountPoint: []byte(clitest.Hostile)},
 		Locks: []*wire.NameLocks{{
 			Name: "db", Kind: wire.NameLocks_POSIX, Ranges: []*wire.LockRange{{End: 9}, {Start: 20, End: math.MaxInt64}},
 		}},
 	}
 	var out strings.Builder
 	require.NoError(t, locksReport{rowsOf(x, "")}.printTable(&out))
-	checkEscaped(t, "locks", out.String())
+	clitest.CheckEscaped(t, "locks", out.String())
 	if !strings.Contains(out.String(), " 0-9 ") || !strings.Contains(out.String(), " 20-EOF ") {
 		t.Errorf("locks printed\n%s", &out)
 	}
 	other := &wire.Registration{Id: &wire.RegistrationId{Client: 0xac}}
-	if _, err := registeredClient([]*wire.Registration{x, x, other}, "00"); exitCode(err) != exitUsage {
+	if _, err := registeredClient([]*wire.Registration{x, x, other}, "00"); cli.ExitCode(err) != cli.ExitUsage {
 		t.Errorf("an ambiguous id: %v", err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/maintenance/repair"
 )
@@ -21,7 +22,7 @@ func (l *lossFlags) add(cmd *cobra.Command, usage string) {
 	cmd.Flags().BoolVar(&l.accept, "accept-data-loss", false, "with --lost: proceed even if files would be lost")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if l.accept && !l.lost {
-			return usageError{fmt.Errorf("%s: --accept-data-loss needs --lost", cmd.Name())}
+			return cli.Usage(fmt.Errorf("%s: --accept-data-loss needs --lost", cmd.Name()))
 		}
 		return nil
 	}
@@ -35,26 +36,26 @@ type lossReport struct {
 }
 
 // options returns the options of a change that first prints what the loss costs.
-func (l *lossFlags) options(o *options) membership.LossOptions {
+func (l *lossFlags) options(o *cli.Options) membership.LossOptions {
 	return membership.LossOptions{AcceptDataLoss: l.accept, Review: func(loss membership.Loss) error {
 		if loss.Uncounted == nil {
 			return printLoss(o, loss.Cost)
 		}
 		if l.accept { // otherwise the refusal says it
-			o.say("can't tell which files would be lost: %v", loss.Uncounted)
+			o.Say("can't tell which files would be lost: %v", loss.Uncounted)
 		}
 		return nil
 	}}
 }
 
-func printLoss(o *options, cost repair.OutageCost) error {
-	if o.json() {
-		return printJSON(lossReport{cost.Lost, cost.Unreadable, cost.Degraded})
+func printLoss(o *cli.Options, cost repair.OutageCost) error {
+	if o.JSON() {
+		return cli.PrintJSON(lossReport{cost.Lost, cost.Unreadable, cost.Degraded})
 	}
-	o.say("would be lost: %s", membership.FilesText(cost.Lost))
+	o.Say("would be lost: %s", membership.FilesText(cost.Lost))
 	if cost.Unreadable.Files > cost.Lost.Files {
-		o.say("would be lost, or unreadable while other disks are down: %s", membership.FilesText(cost.Unreadable))
+		o.Say("would be lost, or unreadable while other disks are down: %s", membership.FilesText(cost.Unreadable))
 	}
-	o.say("would be degraded until repair is done: %s", membership.FilesText(cost.Degraded))
+	o.Say("would be degraded until repair is done: %s", membership.FilesText(cost.Degraded))
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/cmd/eggs/internal/mountpath"
 	"eggsfs/cmd/eggs/internal/nodeaddr"
@@ -35,7 +36,7 @@ type lossItem struct {
 func lossesOf(hasKey bool, mounts ...keyless.Mount) (items []lossItem) {
 	var table mountpath.Table
 	if hasKey {
-		table = mountpath.Read(mountTable)
+		table = mountpath.Read(cli.MountTable)
 	}
 	for _, m := range mounts {
 		for _, r := range m.Refused {
@@ -92,14 +93,14 @@ func remedyOfLoss(r mountctl.Refusal, p string) string {
 // printLossItems prints each loss, and a remedy after the last of those that share it.
 func printLossItems(w io.Writer, items []lossItem) {
 	for i, x := range items {
-		what := x.Call + " of " + cmp.Or(quoted(x.Path), "a file")
+		what := x.Call + " of " + cmp.Or(cli.Quoted(x.Path), "a file")
 		if x.User != 0 {
 			what += fmt.Sprintf(" by user %d", x.User)
 		}
 		if x.Reason == mountctl.MoreLost {
-			fmt.Fprintf(w, "%s  %d more lost until then, too many to list\n", localTime(x.Time), x.Count)
+			fmt.Fprintf(w, "%s  %d more lost until then, too many to list\n", cli.LocalTime(x.Time), x.Count)
 		} else {
-			fmt.Fprintf(w, "%s  %s lost %s: %s\n", localTime(x.Time), what, display.Count(x.Count, "time"),
+			fmt.Fprintf(w, "%s  %s lost %s: %s\n", cli.LocalTime(x.Time), what, display.Count(x.Count, "time"),
 				display.Line(x.Cause))
 		}
 		if i == len(items)-1 || x.Remedy != items[i+1].Remedy {
@@ -109,13 +110,13 @@ func printLossItems(w io.Writer, items []lossItem) {
 }
 
 // printOwnLosses ends the status with a key. It asks no mount of another cluster, and ignores one that is silent.
-func (o *options) printOwnLosses(c *client.Client) {
-	mounts := mountpath.Read(mountTable).Mounts()
+func printOwnLosses(o *cli.Options, c *client.Client) {
+	mounts := mountpath.Read(cli.MountTable).Mounts()
 	if len(mounts) == 0 {
 		return
 	}
 	items, _ := keyless.Within(ownLossesTime, func() ([]lossItem, error) {
-		own := nodeaddr.ClusterOf(c.Routes(), strings.Split(o.cluster, ","))
+		own := nodeaddr.ClusterOf(c.Routes(), strings.Split(o.Cluster, ","))
 		mounts = slices.DeleteFunc(mounts, func(m *mountinfo.Info) bool {
 			addresses, _ := mountctl.SplitSource(m.Source)
 			return own.Excludes(strings.Split(addresses, ","))
@@ -123,7 +124,7 @@ func (o *options) printOwnLosses(c *client.Client) {
 		return lossesOf(true, keyless.AskRefused(mounts)...), nil
 	})
 	if len(items) > 0 {
-		fmt.Fprintln(stdout, "\nlost on the mounts of this machine:")
-		printLossItems(stdout, items)
+		fmt.Fprintln(cli.Stdout, "\nlost on the mounts of this machine:")
+		printLossItems(cli.Stdout, items)
 	}
 }

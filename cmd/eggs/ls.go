@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/spill"
@@ -54,8 +55,9 @@ func itemOf(name string, a client.Attr) item {
 	i := item{
 		Name: name, Kind: a.ID.Kind().String(), ID: a.ID.String(), Mode: fmt.Sprintf("%04o", a.Mode),
 		UID: a.UID, GID: a.GID, Size: a.Size, Mtime: a.Mtime.Std().UTC(), Symlink: a.Symlink,
-		Shard: int(a.ID.Shard()), Bytes: unlessUTF8(name), Target: unlessUTF8(a.Symlink), special: a.Special.Type,
-		inode: a.ID, Links: a.Links,
+		Shard: int(a.ID.Shard()), Bytes: cli.UnlessUTF8(name), Target: cli.UnlessUTF8(a.Symlink),
+		special: a.Special.Type,
+		inode:   a.ID, Links: a.Links,
 	}
 	if !a.ID.IsDir() {
 		i.Links = max(a.Links, 1)
@@ -66,10 +68,10 @@ func itemOf(name string, a client.Attr) item {
 	return i
 }
 
-func lsCommand(o *options) *cobra.Command {
+func lsCommand(o *cli.Options) *cobra.Command {
 	l := lister{o: o}
 	cmd := &cobra.Command{
-		Use: "ls [PATH…]", Short: "list directories", Args: args(cobra.ArbitraryArgs),
+		Use: "ls [PATH…]", Short: "list directories", Args: cli.Args(cobra.ArbitraryArgs),
 		Long: `ls lists directories. With --at it lists them as they were then. -R does not
 follow symlinks; in JSON it prints one array for each PATH, with whole paths as the names.
 
@@ -77,11 +79,11 @@ On a terminal, names with control characters are shell-quoted: $'a\nb'. In JSON,
 is not valid UTF-8 also appears as name_base64, and such a path in the output of other
 commands as path_base64.
 
-` + atHelp + "\n\n" + exitCodes,
-		PreRunE: func(cmd *cobra.Command, _ []string) error { return o.checkHumanFlag(cmd) },
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+` + cli.AtHelp + "\n\n" + cli.ExitCodes,
+		PreRunE: func(cmd *cobra.Command, _ []string) error { return o.CheckHumanFlag(cmd) },
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			l.headings = len(paths) > 1
-			for _, p := range orRoot(paths) {
+			for _, p := range cli.OrRoot(paths) {
 				if err := l.list(ctx, c, p); err != nil {
 					return err
 				}
@@ -91,15 +93,15 @@ commands as path_base64.
 	}
 	cmd.Flags().BoolVarP(&l.long, "long", "l", false, "show type, mode, owner, size and time")
 	cmd.Flags().BoolVarP(&l.recursive, "recursive", "R", false, "also list all subdirectories")
-	addHumanFlag(cmd, &l.human, "with -l: print human-readable sizes, such as 1.5GiB")
-	l.at.addFlag(cmd.Flags())
+	cli.AddHumanFlag(cmd, &l.human, "with -l: print human-readable sizes, such as 1.5GiB")
+	l.at.AddFlag(cmd.Flags())
 	return cmd
 }
 
 // lister prints the listings of one ls.
 type lister struct {
-	o                      *options
-	at                     atFlag
+	o                      *cli.Options
+	at                     cli.AtFlag
 	tree                   client.API // of the path that is being listed
 	long, human, recursive bool
 	headings               bool // also without recursive
@@ -108,17 +110,17 @@ type lister struct {
 
 // list prints what is at a path of the command line.
 func (l *lister) list(ctx context.Context, c *client.Client, given string) error {
-	tree, p, a, err := l.at.walkTo(ctx, c, given)
+	tree, p, a, err := l.at.WalkTo(ctx, c, given)
 	if l.tree = tree; err != nil {
 		return err
 	}
-	out := newListingWriter(l.o.json(), l.long)
+	out := newListingWriter(l.o.JSON(), l.long)
 	if !a.ID.IsDir() {
 		l.printHeading(given, l.headings)
 		out.add(l.render(itemOf(p, a)))
 		return out.close()
 	}
-	if l.o.json() {
+	if l.o.JSON() {
 		given = p
 	}
 	if err := l.walk(ctx, out, given, a.ID); err != nil {
@@ -133,9 +135,9 @@ func (l *lister) walk(ctx context.Context, out *listingWriter, p string, dir egg
 	lines, dirs := temp.Strings(), temp.Strings() // each after its name and a zero byte
 	defer lines.Close()
 	defer dirs.Close()
-	for entries, err := range client.EntryPages(ctx, l.tree, dir, 5000, l.long || l.o.json()) {
+	for entries, err := range client.EntryPages(ctx, l.tree, dir, 5000, l.long || l.o.JSON()) {
 		if err = cmp.Or(err, temp.Err()); err != nil {
-			return errorAt(p, err)
+			return cli.ErrorAt(p, err)
 		}
 		for _, e := range entries {
 			lines.Add(e.Name + "\x00" + l.renderEntry(p, e))
@@ -146,13 +148,13 @@ func (l *lister) walk(ctx context.Context, out *listingWriter, p string, dir egg
 	}
 	sorted := lines.Sorted()
 	if err := temp.Err(); err != nil {
-		return errorAt(p, err)
+		return cli.ErrorAt(p, err)
 	}
 	l.printHeading(p, l.headings || l.recursive)
 	for record := range sorted {
 		name, line, _ := strings.Cut(record, "\x00")
 		if line == "" {
-			line = printed(name)
+			line = cli.Printed(name)
 		}
 		out.add(line)
 	}
@@ -167,25 +169,25 @@ func (l *lister) walk(ctx context.Context, out *listingWriter, p string, dir egg
 			return err
 		}
 	}
-	return errorAt(p, temp.Err())
+	return cli.ErrorAt(p, temp.Err())
 }
 
 func (l *lister) printHeading(p string, wanted bool) {
-	if wanted && !l.o.json() {
+	if wanted && !l.o.JSON() {
 		if l.begun {
-			fmt.Fprintln(stdout)
+			fmt.Fprintln(cli.Stdout)
 		}
-		fmt.Fprintf(stdout, "%s:\n", printed(p))
+		fmt.Fprintf(cli.Stdout, "%s:\n", cli.Printed(p))
 	}
 	l.begun = true
 }
 
 // renderEntry returns "" if the line is only the name.
 func (l *lister) renderEntry(dir string, e client.Entry) string {
-	if !l.long && !l.o.json() {
+	if !l.long && !l.o.JSON() {
 		return ""
 	}
-	if l.recursive && l.o.json() {
+	if l.recursive && l.o.JSON() {
 		e.Name = fspath.Join(dir, e.Name)
 	}
 	i := itemOf(e.Name, *cmp.Or(e.Attr, &client.Attr{ID: e.Target}))
@@ -196,11 +198,11 @@ func (l *lister) renderEntry(dir string, e client.Entry) string {
 }
 
 func (l *lister) render(i item) string {
-	if l.o.json() {
+	if l.o.JSON() {
 		text, _ := json.MarshalIndent(i, "  ", "  ") // it consists of strings, numbers and a valid time
 		return string(text)
 	}
-	name := printed(i.Name)
+	name := cli.Printed(i.Name)
 	if !l.long {
 		return name
 	}
@@ -208,7 +210,7 @@ func (l *lister) render(i item) string {
 		return "??????????\t?\t?\terased\t? ?\t" + name
 	}
 	if i.Symlink != "" {
-		name += " -> " + printed(i.Symlink)
+		name += " -> " + cli.Printed(i.Symlink)
 	}
 	size := fmt.Sprint(i.Size)
 	if l.human {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/testing/memcluster"
@@ -25,7 +26,7 @@ func TestListingSpills(t *testing.T) {
 		_, want := runCommand(t, args)
 		restore := capacity.Minimize()
 		code, got := runCommand(t, args)
-		if restore(); code != exitOK || got != want || json.Valid([]byte(got)) != strings.Contains(line, "json") {
+		if restore(); code != cli.ExitOK || got != want || json.Valid([]byte(got)) != strings.Contains(line, "json") {
 			t.Errorf("eggs %s: exit code %d, and\n%s\nwant\n%s", line, code, got, want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"text/tabwriter"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/display"
 )
 
@@ -23,7 +24,7 @@ type listingWriter struct {
 func newListingWriter(json, table bool) *listingWriter {
 	w := &listingWriter{json: json}
 	if table && !json {
-		w.table = newTable(&w.text, "")
+		w.table = cli.NewTable(&w.text, "")
 	}
 	return w
 }
@@ -45,9 +46,9 @@ func (w *listingWriter) add(line string) {
 }
 
 func (w *listingWriter) flush() error {
-	var to io.Writer = stdout
+	var to io.Writer = cli.Stdout
 	if w.json {
-		to = display.NewJSONWriter(stdout)
+		to = display.NewJSONWriter(cli.Stdout)
 	} else if w.table != nil {
 		_ = w.table.Flush() // to memory
 	}

@@ -1,11 +1,9 @@
-// Command eggs is the command line of EggsFS, for users and operators. Each command has its file here. Data goes to
-// standard output, messages to standard error.
+// Command eggs is the command line of EggsFS, for users and operators. Each family of commands has its package in
+// internal/commands. Data goes to standard output, messages to standard error.
 package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"os/signal"
 	"slices"
@@ -13,41 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
-	"eggsfs/internal/display"
 	"eggsfs/internal/settings/aliases"
 )
-
-// Exit codes, as in the help.
-const (
-	exitOK          = 0
-	exitFailure     = 1
-	exitUsage       = 2
-	exitNotFound    = 3
-	exitUnreachable = 4
-	exitPermission  = 5
-	exitPartly      = 6
-)
-
-const exitCodes = `Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 cluster unreachable or
-timed out, 5 permission, 6 partly done.`
-
-// usageError is a mistake on the command line.
-type usageError struct{ error }
-
-// helpError is a usage error together with the command line that prints the help of its command.
-type helpError struct {
-	error
-	help string
-}
-
-// partlyError holds the errors of some of many things. The others succeeded.
-type partlyError struct{ error }
-
-// codeError is an exit code of a command's own. Everything about it is printed already.
-type codeError struct{ code int }
-
-func (e codeError) Error() string { return "" }
 
 func main() {
 	ends := []os.Signal{os.Interrupt, syscall.SIGTERM}
@@ -58,52 +25,10 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), ends...)
 	context.AfterFunc(ctx, stop) // the second signal ends the process at once
-	os.Exit(report(execute(ctx, os.Args[1:])))
+	os.Exit(cli.Report(execute(ctx, os.Args[1:])))
 }
 
-// report prints an error and returns its exit code.
-func report(err error) int {
-	if err == nil {
-		return exitOK
-	}
-	if hinted, ok := err.(hintedError); ok {
-		code := report(hinted.error)
-		for _, hint := range hinted.hints {
-			fmt.Fprintln(display.Stderr, "eggs:", hint)
-		}
-		return code
-	}
-	if code, ok := errors.AsType[codeError](err); ok {
-		return code.code
-	}
-	if usage, ok := err.(helpError); ok {
-		fmt.Fprintf(display.Stderr, "eggs: %s\nTry '%s'.\n", userMessage(usage.error), usage.help)
-		return exitUsage
-	}
-	fmt.Fprintln(display.Stderr, "eggs:", userMessage(err))
-	return exitCode(err)
-}
-
-func exitCode(err error) int {
-	var partly partlyError
-	switch {
-	case isUsage(err):
-		return exitUsage
-	case errors.As(err, &partly):
-		return exitPartly
-	}
-	switch eggs.KindOf(err) {
-	case eggs.NotExist:
-		return exitNotFound
-	case eggs.Unavailable, eggs.Timeout, eggs.Indeterminate, eggs.NotLeader:
-		return exitUnreachable
-	case eggs.Permission, eggs.WrongCluster, eggs.Version:
-		return exitPermission
-	}
-	return exitFailure
-}
-
-func newRoot(o *options) *cobra.Command {
+func newRoot(o *cli.Options) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "eggs COMMAND",
 		Short: "command-line client for the EggsFS distributed file system",
@@ -111,7 +36,7 @@ func newRoot(o *options) *cobra.Command {
 cluster (status, gc, …). An absolute path is a path in the cluster, without a mount point.
 A relative path is a path on a mount of that cluster.
 
-` + keylessHelp + "\n\n" + settingsHelp + "\n\n" + exitCodes,
+` + cli.KeylessHelp + "\n\n" + cli.SettingsHelp + "\n\n" + cli.ExitCodes,
 		Example: `  eggs dev --nodes 3 --mount /tmp/mnt     run a local cluster until Ctrl-C
   eggs put big.tar /data/big.tar
   eggs ls -l /data
@@ -120,22 +45,22 @@ A relative path is a path on a mount of that cluster.
 		SilenceErrors: true,
 		Version:       eggs.BuildVersion,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			if cmd.Flags().Changed("json") && !o.json() {
-				if err := refuseFlags(cmd, "with --json", "output"); err != nil {
+			if cmd.Flags().Changed("json") && !o.JSON() {
+				if err := cli.RefuseFlags(cmd, "with --json", "output"); err != nil {
 					return err
 				}
 			}
-			if o.command = topLevel(cmd); !usesSettings(o.command) {
+			if o.Command = cli.TopLevel(cmd); !usesSettings(o.Command) {
 				return nil
 			}
-			if o.command.Name() == "status" && !asksForKey(cmd) {
-				o.avoidSilentHome()
+			if o.Command.Name() == "status" && !cli.AsksForKey(cmd) {
+				o.AvoidSilentHome()
 			}
-			return o.applySettings(cmd.Flags().Changed)
+			return o.ApplySettings(cmd.Flags().Changed)
 		},
 	}
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
-	o.addFlags(root.PersistentFlags())
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.Usage(err) })
+	o.AddFlags(root.PersistentFlags())
 	groups := []*cobra.Group{
 		{ID: "files", Title: "Files:"},
 		{ID: "monitor", Title: "Monitoring:"},
@@ -144,7 +69,10 @@ A relative path is a path on a mount of that cluster.
 	}
 	root.AddGroup(groups...)
 	for id, cmds := range map[string][]*cobra.Command{
-		"files": fileCommands(o), "monitor": monitorCommands(o), "admin": adminCommands(o), "tools": toolCommands(o),
+		"files":   append(fileCommands(o), snapshotCommand(o)),
+		"monitor": append(monitorCommands(o), statusCommand(o), topCommand(o)),
+		"admin":   append(adminCommands(o), mirrorCommand(o), storeCommand(o)),
+		"tools":   append(toolCommands(o), devCommand(o)),
 	} {
 		for _, c := range cmds {
 			c.GroupID = id
@@ -152,7 +80,7 @@ A relative path is a path on a mount of that cluster.
 		}
 	}
 	aliases.Add(root)
-	o.resolveFirst(root)
+	o.ResolveFirst(root)
 	root.SetHelpCommandGroupID("tools")
 	root.SetCompletionCommandGroupID("tools")
 	return root
@@ -162,14 +90,4 @@ A relative path is a path on a mount of that cluster.
 // flags reads it afterwards, and the help must work with a broken file.
 func usesSettings(cmd *cobra.Command) bool {
 	return !cmd.DisableFlagParsing && !slices.Contains([]string{"help", "completion", "version"}, cmd.Name())
-}
-
-// args is a check of cobra's for positional arguments, with the exit code for usage.
-func args(check cobra.PositionalArgs) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, a []string) error {
-		if err := check(cmd, a); err != nil {
-			return usageError{fmt.Errorf("%s: %w", cmd.Name(), err)}
-		}
-		return nil
-	}
 }

@@ -9,31 +9,32 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/membership"
 )
 
-// withMembers is withClient for a command that needs the cluster's members.
-func withMembers(o *options, do func(context.Context, *client.Client, *membership.View, []string) error) func(
+// withMembers is cli.WithClient for a command that needs the cluster's members.
+func withMembers(o *cli.Options, do func(context.Context, *client.Client, *membership.View, []string) error) func(
 	*cobra.Command, []string,
 ) error {
-	return clientCommand(func(ctx context.Context, c *client.Client, a []string) error {
+	return cli.ClientCommand(func(ctx context.Context, c *client.Client, a []string) error {
 		m, err := membership.Read(ctx, c)
 		if err != nil {
 			return err
 		}
 		err = do(ctx, c, m, a)
 		if _, ok := errors.AsType[membership.AmbiguousError](err); ok {
-			return usageError{err}
+			return cli.Usage(err)
 		}
 		return err
-	}).connectedBy(o.openFailFast)
+	}).ConnectedBy(o.OpenFailFast)
 }
 
 // warnStale tells the user if the facts are not those of the coordinator.
-func (o *options) warnStale(m *membership.View) {
+func warnStale(o *cli.Options, m *membership.View) {
 	if m.Stale {
-		o.say("the coordinator has no leader: this is what the nodes that answer remember")
+		o.Say("the coordinator has no leader: this is what the nodes that answer remember")
 	}
 }
 
@@ -43,7 +44,7 @@ func checkMajority(ctx context.Context, c *client.Client) error {
 	if err != nil || !st.NoMajority() {
 		return err
 	}
-	return plainError{"this needs all groups" + membership.OutageText(st), eggs.Unavailable}
+	return cli.Plain("this needs all groups"+membership.OutageText(st), eggs.Unavailable)
 }
 
 const orAcceptDataLoss = ", or give --accept-data-loss; nothing was changed"

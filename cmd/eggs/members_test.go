@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/wire"
@@ -20,21 +22,21 @@ func TestRefusalMessages(t *testing.T) {
 	}{
 		{
 			membership.Refusal{Reason: membership.HoldsBlocks, Subject: "d1", Detail: "why", Cause: eggs.Conflict},
-			`node remove: "d1": state conflict: why: drain first, or say --lost if it is permanently lost`, exitFailure,
+			`node remove: "d1": state conflict: why: drain first, or say --lost if it is permanently lost`, cli.ExitFailure,
 		},
 		{
 			membership.Refusal{Reason: membership.NoCoordinator, Detail: "why", Cause: eggs.Unavailable},
-			`node remove: "n1": unavailable: why`, exitUnreachable,
+			`node remove: "n1": unavailable: why`, cli.ExitUnreachable,
 		},
 		{
 			membership.Refusal{Reason: membership.FilesNotCounted, Detail: "why", Cause: eggs.Timeout},
 			"why: " + eggs.Timeout.String() + "; try again later, or give --accept-data-loss; nothing was changed",
-			exitUnreachable,
+			cli.ExitUnreachable,
 		},
 	} {
 		err := explainRefusal("eggs node remove", "n1", &x.refusal)
-		if got := userMessage(err); got != x.want || exitCode(err) != x.code {
-			t.Errorf("%s (exit code %d), want %s (%d)", got, exitCode(err), x.want, x.code)
+		if got := cli.UserMessage(err); got != x.want || cli.ExitCode(err) != x.code {
+			t.Errorf("%s (exit code %d), want %s (%d)", got, cli.ExitCode(err), x.want, x.code)
 		}
 	}
 }
@@ -60,10 +62,10 @@ func TestRemoveWarnsOfSwitch(t *testing.T) {
 	m := membership.FromStatus(nil, &client.ClusterStatus{Nodes: []*wire.NodeStatus{{Id: 1, Facts: facts}, {Id: 2}}})
 	for _, f := range facts.Nodes {
 		var err error
-		said := capture(t, func() {
-			err = removeNode(t.Context(), &options{quiet: true}, m, f, lossFlags{lost: true})
+		said := clitest.Capture(t, func() {
+			err = removeNode(t.Context(), &cli.Options{Quiet: true}, m, f, lossFlags{lost: true})
 		}, &os.Stderr)
-		if strings.Contains(said, "from protocol 29 to 30") != (f.Id == 1) || exitCode(err) != exitFailure {
+		if strings.Contains(said, "from protocol 29 to 30") != (f.Id == 1) || cli.ExitCode(err) != cli.ExitFailure {
 			t.Errorf("node %d: %v, after %q", f.Id, err, said)
 		}
 	}

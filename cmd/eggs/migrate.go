@@ -12,18 +12,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/repair"
-	"eggsfs/internal/settings/units"
 )
 
-func migrateCommand(o *options) *cobra.Command {
+func migrateCommand(o *cli.Options) *cobra.Command {
 	var disks []string
 	var limit int64
 	cmd := &cobra.Command{
-		Use: "migrate", Short: "move blocks off draining and retired disks now", Args: args(cobra.NoArgs),
+		Use: "migrate", Short: "move blocks off draining and retired disks now", Args: cli.Args(cobra.NoArgs),
 		Long: `migrate moves the blocks of retired and draining disks to other disks. It copies readable
 blocks and rebuilds the others from parity. The nodes do this automatically; migrate does it
 immediately, from this machine. The nodes erase the old blocks within a minute or two.
@@ -31,71 +31,51 @@ It can be interrupted and restarted at any time.
 
 Exit codes: 0 all movable blocks were moved (a file under construction is moved once it is finished), 6 some
 could not be moved; the others as in 'eggs help'.`,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 			return migrate(ctx, o, c, disks, limit)
 		}),
 	}
 	cmd.Flags().StringArrayVar(&disks, "disk", nil, "migrate only the disk with this id; can be repeated")
-	addRateFlag(cmd, &limit, "bandwidth")
+	cli.AddRateFlag(cmd, &limit, "bandwidth")
 	return cmd
 }
 
 // migrate moves the blocks off the disks that are named, or off all that are leaving.
-func migrate(ctx context.Context, o *options, c *client.Client, disks []string, limit int64) error {
+func migrate(ctx context.Context, o *cli.Options, c *client.Client, disks []string, limit int64) error {
 	chosen, err := chooseLeaving(ctx, c, disks)
 	if err != nil {
 		return err
 	}
 	if len(chosen) == 0 {
-		o.say("no disk is leaving")
+		o.Say("no disk is leaving")
 		return printMigrated(o, repair.SchedulerStats{}, repair.WorkerStats{})
 	}
 	worker := repair.NewWorker(c, repair.WorkerConfig{Rate: limit})
 	scheduler := repair.NewScheduler(c, repair.AllShards{}, worker, repair.SchedulerConfig{})
-	stop := logProgress(ctx, o, func(took time.Duration) string {
+	stop := cli.LogProgress(ctx, o, func(took time.Duration) string {
 		return migrateLine(scheduler.Stats().Queued, worker.Stats(), took)
 	})
 	err = scheduler.Once(ctx, chosen)
 	stop()
 	st := worker.Stats()
 	err = cmp.Or(err, printMigrated(o, scheduler.Stats(), st))
-	o.say("moved %s of %s, %d of them rebuilt", display.Count(st.Blocks, "block"), display.Count(st.Spans, "span"),
+	o.Say("moved %s of %s, %d of them rebuilt", display.Count(st.Blocks, "block"), display.Count(st.Spans, "span"),
 		st.Rebuilt)
 	if err != nil {
-		return partlyError{err}
+		return cli.Partly(err)
 	}
 	return nil
 }
 
 // printMigrated prints the totals, if JSON is asked for.
-func printMigrated(o *options, found repair.SchedulerStats, st repair.WorkerStats) error {
-	if !o.json() {
+func printMigrated(o *cli.Options, found repair.SchedulerStats, st repair.WorkerStats) error {
+	if !o.JSON() {
 		return nil
 	}
-	return printJSON(map[string]uint64{
+	return cli.PrintJSON(map[string]uint64{
 		"spans": st.Spans, "blocks": st.Blocks, "bytes": st.Bytes, "rebuilt": st.Rebuilt,
 		"failed": found.Failed, "lost_spans": st.Lost,
 	})
-}
-
-// addRateFlag adds --rate, which sets limit to bytes per second, or to -1 for no limit.
-func addRateFlag(cmd *cobra.Command, limit *int64, what string) {
-	rate := cmd.Flags().String("rate", "", what+" limit in bytes per second, such as 200MiB; default: no limit")
-	cmd.PreRunE = func(*cobra.Command, []string) error {
-		if *rate == "" {
-			*limit = -1
-			return nil
-		}
-		n, err := units.ParseRate(*rate)
-		if err != nil {
-			return usageError{fmt.Errorf("--rate: %w", err)}
-		}
-		if n == 0 || n > 1<<50 {
-			return usageError{fmt.Errorf("--rate %s: must be from 1 B/s to 1 PiB/s", *rate)}
-		}
-		*limit = int64(n)
-		return nil
-	}
 }
 
 // chooseLeaving returns the disks named, or all that are leaving.
@@ -109,11 +89,11 @@ func chooseLeaving(ctx context.Context, c *client.Client, names []string) ([]egg
 	for _, s := range names {
 		n, err := eggs.ParseNodeID(s)
 		if err != nil {
-			return nil, usageError{fmt.Errorf("--disk %s: not a disk's id", s)}
+			return nil, cli.Usage(fmt.Errorf("--disk %s: not a disk's id", s))
 		}
 		if leaving[eggs.DiskID(n)] == clusterfacts.Stays {
-			return nil, usageError{fmt.Errorf(
-				"--disk %s: it is neither draining, absent nor retired; 'eggs disk drain' comes first", s)}
+			return nil, cli.Usage(fmt.Errorf(
+				"--disk %s: it is neither draining, absent nor retired; 'eggs disk drain' comes first", s))
 		}
 		out = append(out, eggs.DiskID(n))
 	}

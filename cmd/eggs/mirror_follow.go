@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/cmd/eggs/internal/nodeaddr"
 	"eggsfs/eggs"
@@ -30,12 +31,13 @@ type mirrorSource struct {
 func parseMirrorSource(text string) (s mirrorSource, err error) {
 	nodes, p, ok := strings.Cut(text, "/")
 	if s.addrs = nodeaddr.Parse(nodes); !ok || len(s.addrs) == 0 {
-		return s, usageError{fmt.Errorf("%s: the source must be ADDR[,ADDR…]/PATH, such as site-a:3447/", quoted(text))}
+		return s, cli.Usage(fmt.Errorf("%s: the source must be ADDR[,ADDR…]/PATH, such as site-a:3447/",
+			cli.Quoted(text)))
 	}
 	for _, addr := range s.addrs {
 		host, port, _ := net.SplitHostPort(addr)
-		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" || quoted(addr) != addr {
-			return s, usageError{fmt.Errorf("%s: the address of a node must be HOST or HOST:PORT", quoted(addr))}
+		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" || cli.Quoted(addr) != addr {
+			return s, cli.Usage(fmt.Errorf("%s: the address of a node must be HOST or HOST:PORT", cli.Quoted(addr)))
 		}
 	}
 	s.path, err = fspath.Clean("/" + p)
@@ -44,8 +46,8 @@ func parseMirrorSource(text string) (s mirrorSource, err error) {
 
 // isWithin reports whether the source is a volume of this cluster, or a part of it. Without the source's key it can
 // tell only by the addresses, so each round checks that again.
-func (s mirrorSource) isWithin(ctx context.Context, o *options, c *client.Client, volume eggs.InodeID) bool {
-	own := strings.Split(o.cluster, ",")
+func (s mirrorSource) isWithin(ctx context.Context, o *cli.Options, c *client.Client, volume eggs.InodeID) bool {
+	own := strings.Split(o.Cluster, ",")
 	for _, n := range c.Routes().GetNodes() {
 		own = append(own, n.Address)
 	}
@@ -54,7 +56,7 @@ func (s mirrorSource) isWithin(ctx context.Context, o *options, c *client.Client
 	}
 	for end := 1; end <= len(s.path); end++ {
 		if end == len(s.path) || s.path[end] == '/' {
-			if dir, err := existingDir(ctx, c, s.path[:end]); err == nil && dir == volume {
+			if dir, err := cli.ExistingDir(ctx, c, s.path[:end]); err == nil && dir == volume {
 				return true
 			}
 		}
@@ -62,13 +64,13 @@ func (s mirrorSource) isWithin(ctx context.Context, o *options, c *client.Client
 	return false
 }
 
-func mirrorFollowCommand(o *options) *cobra.Command {
-	var maxLag expiryFlag
+func mirrorFollowCommand(o *cli.Options) *cobra.Command {
+	var maxLag cli.ExpiryFlag
 	var source mirrorSource
 	var force bool
 	cmd := &cobra.Command{
 		Use: "follow VOLUME ADDR[,ADDR…]/PATH", Short: "make a volume the read-only replica of a source",
-		Args: args(cobra.ExactArgs(2)),
+		Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `follow makes VOLUME read-only, and records its source: the addresses of one or more nodes of the
 other cluster, and a directory as the source's key sees it. That is / for a key that is confined
 to a volume. follow does not contact the source, and copies nothing: 'eggs mirror run' does.
@@ -80,15 +82,15 @@ not respond within 10 s, follow names it and fails, and the volume stays writabl
 On a volume that already follows, it changes the source or --max-lag. That fences a running
 'eggs mirror run', which has to be started again.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs mirror follow /dr/ann 10.0.0.1:3447,10.0.0.2:3447/\n" +
 			"  eggs mirror follow --max-lag 1d /dr/home site-a/home",
 		PreRunE: func(_ *cobra.Command, a []string) (err error) {
 			source, err = parseMirrorSource(a[1])
 			return err
 		},
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-			return o.follow(ctx, c, a[0], source, time.Duration(maxLag), force)
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+			return followSource(ctx, o, c, a[0], source, time.Duration(maxLag), force)
 		}),
 	}
 	cmd.Flags().Var(&maxLag, "max-lag", "report the mirror when its lag exceeds this (default 1h, or as it is)")
@@ -96,16 +98,16 @@ On a volume that already follows, it changes the source or --max-lag. That fence
 	return cmd
 }
 
-// follow creates or corrects the mirror of the volume at p. maxLag is 0 if the flag is not given.
-func (o *options) follow(
-	ctx context.Context, c *client.Client, p string, s mirrorSource, maxLag time.Duration, force bool,
+// followSource creates or corrects the mirror of the volume at p. maxLag is 0 if the flag is not given.
+func followSource(
+	ctx context.Context, o *cli.Options, c *client.Client, p string, s mirrorSource, maxLag time.Duration, force bool,
 ) error {
-	volume, err := volumeAt(ctx, c, p)
+	volume, err := cli.VolumeAt(ctx, c, p)
 	if err != nil {
 		return err
 	}
 	if s.isWithin(ctx, o, c, volume) {
-		return withAdvice(errorAt(p, eggs.Invalid), "a volume cannot follow itself, or a directory in it")
+		return cli.WithAdvice(cli.ErrorAt(p, eggs.Invalid), "a volume cannot follow itself, or a directory in it")
 	}
 	old, err := c.Mirror(ctx, volume)
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
@@ -124,7 +126,7 @@ func (o *options) follow(
 		err = mirror.Follow(ctx, c, volume, s.addrs, s.path, maxLag)
 	}
 	if len(skipped) > 0 {
-		o.warn("%s: no response from %v: any pending changes of write-behind are lost", quoted(p), skipped)
+		o.Warn("%s: no response from %v: any pending changes of write-behind are lost", cli.Quoted(p), skipped)
 	}
 	if old != nil && eggs.KindOf(err) == eggs.Exist {
 		err = correctMirror(ctx, c, old, s, maxLag)
@@ -136,21 +138,21 @@ func (o *options) follow(
 	if err != nil {
 		return mirrorError(p, err)
 	}
-	if o.json() {
-		return printJSON(mirrorRowOf(m, p))
+	if o.JSON() {
+		return cli.PrintJSON(mirrorRowOf(m, p))
 	}
 	next := "'eggs mirror run' copies the data"
 	if old != nil && old.Token != m.Token {
 		next = "start 'eggs mirror run' again if it was running"
 	}
-	o.say("%s follows %s, and is read-only; %s", quoted(p), quoted(sourceOf(m)), next)
+	o.Say("%s follows %s, and is read-only; %s", cli.Quoted(p), cli.Quoted(sourceOf(m)), next)
 	return nil
 }
 
 // correctMirror changes the source and the limit of a mirror. If the source is another tree, the next round stops.
 func correctMirror(ctx context.Context, c *client.Client, m *wire.Mirror, s mirrorSource, maxLag time.Duration) error {
 	if m.State == wire.Mirror_PROMOTING {
-		return plainError{"the volume is being promoted: repeat 'eggs mirror promote' first", eggs.Conflict}
+		return cli.Plain("the volume is being promoted: repeat 'eggs mirror promote' first", eggs.Conflict)
 	}
 	if m.State == wire.Mirror_FOLLOWING && slices.Equal(m.SourceAddresses, s.addrs) && m.SourcePath == s.path &&
 		m.MaxLagNs == int64(maxLag) {

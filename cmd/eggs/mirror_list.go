@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -19,29 +20,29 @@ import (
 
 // mirrorRow is a line of `eggs mirror list`. It must not have the token.
 type mirrorRow struct {
-	pathField
-	ID       string      `json:"id"`
-	Source   string      `json:"source"`
-	State    string      `json:"state"`
-	Lag      float64     `json:"lag_seconds"`
-	MaxLag   float64     `json:"max_lag_seconds"`
-	Lagging  bool        `json:"lagging"`
-	Synced   *time.Time  `json:"synced,omitempty"`   // the source's time in the last complete round
-	Finished *time.Time  `json:"finished,omitempty"` // the end of the last round, even a partial one
-	Snapshot string      `json:"snapshot,omitempty"` // of that round
-	Round    string      `json:"unfinished_round,omitempty"`
-	Failed   []pathField `json:"failed"`
-	Error    string      `json:"error,omitempty"`
-	FullWalk string      `json:"full_walk,omitempty"` // why the last round had to list the whole source
+	cli.PathField
+	ID       string          `json:"id"`
+	Source   string          `json:"source"`
+	State    string          `json:"state"`
+	Lag      float64         `json:"lag_seconds"`
+	MaxLag   float64         `json:"max_lag_seconds"`
+	Lagging  bool            `json:"lagging"`
+	Synced   *time.Time      `json:"synced,omitempty"`   // the source's time in the last complete round
+	Finished *time.Time      `json:"finished,omitempty"` // the end of the last round, even a partial one
+	Snapshot string          `json:"snapshot,omitempty"` // of that round
+	Round    string          `json:"unfinished_round,omitempty"`
+	Failed   []cli.PathField `json:"failed"`
+	Error    string          `json:"error,omitempty"`
+	FullWalk string          `json:"full_walk,omitempty"` // why the last round had to list the whole source
 }
 
 func mirrorRowOf(m *wire.Mirror, p string) mirrorRow {
 	lag := client.MirrorLag(m, eggs.TimeOf(time.Now()))
 	return mirrorRow{
-		pathField: fieldOf(p), ID: eggs.InodeID(m.Volume).String(), Source: sourceOf(m), State: mirrorState(m),
+		PathField: cli.FieldOf(p), ID: eggs.InodeID(m.Volume).String(), Source: sourceOf(m), State: mirrorState(m),
 		Lag: lag.Round(time.Second).Seconds(), MaxLag: time.Duration(m.MaxLagNs).Seconds(),
-		Lagging: lag > time.Duration(m.MaxLagNs), Synced: timeUnlessZero(eggs.Time(m.Synced)),
-		Finished: timeUnlessZero(eggs.Time(m.Finished)), Snapshot: m.Base, Round: m.Round,
+		Lagging: lag > time.Duration(m.MaxLagNs), Synced: cli.TimeUnlessZero(eggs.Time(m.Synced)),
+		Finished: cli.TimeUnlessZero(eggs.Time(m.Finished)), Snapshot: m.Base, Round: m.Round,
 		Failed: replicaPaths(p, m.Failed), Error: m.Error, FullWalk: m.FullWalk,
 	}
 }
@@ -54,10 +55,10 @@ func replicaPath(volume, p string) string {
 	return fspath.Join(volume, p)
 }
 
-func replicaPaths(volume string, paths []string) []pathField {
-	all := []pathField{}
+func replicaPaths(volume string, paths []string) []cli.PathField {
+	all := []cli.PathField{}
 	for _, p := range paths {
-		all = append(all, fieldOf(replicaPath(volume, p)))
+		all = append(all, cli.FieldOf(replicaPath(volume, p)))
 	}
 	return all
 }
@@ -78,9 +79,9 @@ func mirrorState(m *wire.Mirror) string {
 	return "following"
 }
 
-func mirrorListCommand(o *options) *cobra.Command {
+func mirrorListCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "list the mirrors into this cluster, with their lag", Args: args(cobra.NoArgs),
+		Use: "list", Short: "list the mirrors into this cluster, with their lag", Args: cli.Args(cobra.NoArgs),
 		Long: `list shows each volume that follows a source. LAG is the age of the source's snapshot in the last
 complete round, or that of the mirror before the first one. It grows if 'eggs mirror run' is
 not running, whatever the state is:
@@ -95,20 +96,20 @@ not running, whatever the state is:
 
 The reasons of failures and the files that were left out are shown below the table.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs mirror list\n  eggs mirror list -o json",
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 			rows, err := listMirrors(ctx, c)
 			switch {
 			case err != nil:
 				return err
-			case o.json():
-				return printJSON(rows)
+			case o.JSON():
+				return cli.PrintJSON(rows)
 			case len(rows) == 0:
-				o.say("no volume follows a source")
+				o.Say("no volume follows a source")
 				return nil
 			}
-			return printMirrors(stdout, rows)
+			return printMirrors(cli.Stdout, rows)
 		}),
 	}
 }
@@ -136,32 +137,32 @@ func listMirrors(ctx context.Context, c *client.Client) ([]mirrorRow, error) {
 
 func printMirrors(out io.Writer, rows []mirrorRow) error {
 	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
-	w := newTable(out, "LAG\tMAX-LAG\tSTATE\tSOURCE\tVOLUME")
+	w := cli.NewTable(out, "LAG\tMAX-LAG\tSTATE\tSOURCE\tVOLUME")
 	for _, r := range rows {
 		lag := display.Age(seconds(r.Lag))
 		if r.Lagging {
 			lag += " (too high)"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", lag, display.Duration(seconds(r.MaxLag)), r.State, quoted(r.Source),
-			printed(r.Path))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", lag, display.Duration(seconds(r.MaxLag)), r.State, cli.Quoted(r.Source),
+			cli.Printed(r.Path))
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
 	for _, r := range rows {
 		if r.Error != "" {
-			fmt.Fprintf(out, "%s: the last attempt failed: %s\n", quoted(r.Path), display.Line(r.Error))
+			fmt.Fprintf(out, "%s: the last attempt failed: %s\n", cli.Quoted(r.Path), display.Line(r.Error))
 		}
 		if r.FullWalk != "" {
-			fmt.Fprintf(out, "%s: the last round listed all files: %s\n", quoted(r.Path), display.Line(r.FullWalk))
+			fmt.Fprintf(out, "%s: the last round listed all files: %s\n", cli.Quoted(r.Path), display.Line(r.FullWalk))
 		}
 		printNotCopied(out, r.Failed)
 	}
 	return nil
 }
 
-func printNotCopied(out io.Writer, files []pathField) {
+func printNotCopied(out io.Writer, files []cli.PathField) {
 	for _, f := range files {
-		fmt.Fprintf(out, "%s: old or missing, because the source could not read it\n", quoted(f.Path))
+		fmt.Fprintf(out, "%s: old or missing, because the source could not read it\n", cli.Quoted(f.Path))
 	}
 }

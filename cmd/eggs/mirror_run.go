@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/display"
@@ -35,7 +36,7 @@ const mirrorMemory = 448 << 20
 
 // mirrorRun is the state of `eggs mirror run`.
 type mirrorRun struct {
-	o             *options
+	o             *cli.Options
 	path          string // of the volume
 	sourceKeyFile string
 	every         time.Duration
@@ -47,11 +48,11 @@ type mirrorRun struct {
 	meter   mirrorMeter
 }
 
-func mirrorRunCommand(o *options) *cobra.Command {
-	r, every := &mirrorRun{o: o}, expiryFlag(5*time.Minute)
+func mirrorRunCommand(o *cli.Options) *cobra.Command {
+	r, every := &mirrorRun{o: o}, cli.ExpiryFlag(5*time.Minute)
 	cmd := &cobra.Command{
 		Use: "run VOLUME --source-key-file FILE", Short: "copy the changes of a volume's source, round after round",
-		Args: args(cobra.ExactArgs(1)),
+		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `run keeps a replica up to date. It needs a client key of the source, and keeps no local state: it
 can be stopped at any time, and resumes on any machine. It fences an earlier run of the volume.
 It prints a line for each round, or with -o json an object. While a cluster is unreachable or a
@@ -67,25 +68,25 @@ first round only. Both keep a snapshot of what they discard.
   --resync    the two sides have no snapshot in common: compare the whole trees
   --rollback  the volume was changed after its last round: undo those changes
 
-` + exitCodes + `
+` + cli.ExitCodes + `
 Also: 7 another run, follow or promote has taken over, 8 stopped until an operator decides.`,
 		Example: "  eggs mirror run /dr/ann --source-key-file ann.key --every 1m --rate 100MiB\n" +
 			"  eggs mirror run /dr/ann --source-key-file ann.key --once",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if r.once && cmd.Flags().Changed("every") {
-				return usageError{errors.New("run: --once and --every exclude each other")}
+				return cli.Usage(errors.New("run: --once and --every exclude each other"))
 			}
 			r.path, r.every, r.config.Rate = a[0], time.Duration(every), max(r.config.Rate, 0)
 			if debug.SetMemoryLimit(-1) == math.MaxInt64 { // GOMEMLIMIT is not set
 				defer debug.SetMemoryLimit(debug.SetMemoryLimit(mirrorMemory))
 			}
-			r.o.streamMemory = transfer.Memory
+			r.o.StreamMemory = transfer.Memory
 			defer r.close()
 			return r.run(cmd.Context())
 		},
 	}
 	addSourceKeyFlag(cmd, &r.sourceKeyFile)
-	addRateFlag(cmd, &r.config.Rate, "transfer")
+	cli.AddRateFlag(cmd, &r.config.Rate, "transfer")
 	f := cmd.Flags()
 	f.Var(&every, "every", "time from the start of one round to the start of the next")
 	f.BoolVar(&r.once, "once", false, "bring the replica up to date, and exit")
@@ -109,35 +110,35 @@ func (r *mirrorRun) run(ctx context.Context) error {
 		wait := time.Until(began.Add(r.every))
 		switch {
 		case err == nil && r.once && len(done.Failed) > 0:
-			return partlyError{fmt.Errorf("%s: the round is partial: the source could not read %s", quoted(r.path),
-				display.Count(len(done.Failed), "file"))}
+			return cli.Partly(fmt.Errorf("%s: the round is partial: the source could not read %s", cli.Quoted(r.path),
+				display.Count(len(done.Failed), "file")))
 		case err == nil && r.once:
 			return nil
 		case err == nil:
 			pause = firstMirrorPause
 		case ctx.Err() != nil:
 		case client.IsFenced(err):
-			r.o.warn("%s: %s. If 'eggs mirror list' still shows the volume, and no other 'eggs mirror run' is active, "+
-				"start this one again", quoted(r.path), wire.MirrorFenced)
-			return codeError{exitFenced}
+			r.o.Warn("%s: %s. If 'eggs mirror list' still shows the volume, and no other 'eggs mirror run' is active, "+
+				"start this one again", cli.Quoted(r.path), wire.MirrorFenced)
+			return cli.ExitWith(exitFenced)
 		case mirror.IsFatal(err):
-			r.o.warn("%s", userMessage(err)) // it ends with advice
-			return codeError{exitFatal}
+			r.o.Warn("%s", cli.UserMessage(err)) // it ends with advice
+			return cli.ExitWith(exitFatal)
 		case r.once || r.mirror == nil && !isTemporary(err):
 			return err
 		case errors.Is(err, eggs.WrongCluster): // a client never accepts another cluster, so only a restart helps
-			r.o.warn("%s: another cluster answers in place of the source's or the replica's, as after a restore "+
-				"from a backup: start 'eggs mirror run' again", quoted(r.path))
-			return codeError{exitFailure}
+			r.o.Warn("%s: another cluster answers in place of the source's or the replica's, as after a restore "+
+				"from a backup: start 'eggs mirror run' again", cli.Quoted(r.path))
+			return cli.ExitWith(cli.ExitFailure)
 		default:
-			r.o.warn("%s; retrying in %s", userMessage(err), display.Duration(pause))
+			r.o.Warn("%s; retrying in %s", cli.UserMessage(err), display.Duration(pause))
 			wait, pause = pause, min(2*pause, longestMirrorPause)
 		}
 		if ctx.Err() != nil || !backoff.Sleep(ctx, wait) {
 			if r.once {
-				return plainError{quoted(r.path) + ": interrupted; the next run resumes the round", ctx.Err()}
+				return cli.Plain(cli.Quoted(r.path)+": interrupted; the next run resumes the round", ctx.Err())
 			}
-			r.o.say("%s: stopped", quoted(r.path))
+			r.o.Say("%s: stopped", cli.Quoted(r.path))
 			return nil
 		}
 	}
@@ -145,11 +146,6 @@ func (r *mirrorRun) run(ctx context.Context) error {
 
 // isTemporary reports whether the start may succeed later with the same arguments and keys.
 func isTemporary(err error) bool { return isUnreachable(err) || eggs.KindOf(err) == eggs.Busy }
-
-// warn prints a message on standard error, also with --quiet.
-func (o *options) warn(format string, a ...any) {
-	fmt.Fprintf(display.Stderr, "eggs: "+format+"\n", a...)
-}
 
 // attempt runs a round, and before it what is left of the start.
 func (r *mirrorRun) attempt(ctx context.Context) (mirror.Report, error) {
@@ -165,14 +161,14 @@ func (r *mirrorRun) attempt(ctx context.Context) (mirror.Report, error) {
 	if err != nil {
 		return done, mirrorError(r.path, err)
 	}
-	return done, r.o.printRound(r.path, done, time.Since(began))
+	return done, printRound(r.o, r.path, done, time.Since(began))
 }
 
 // start connects to both clusters, and takes over the mirror. After an error it can be repeated.
 func (r *mirrorRun) start(ctx context.Context) (err error) {
 	cfg := &r.config
 	if cfg.Replica == nil {
-		if cfg.Replica, err = r.o.open(ctx); err != nil {
+		if cfg.Replica, err = r.o.Open(ctx); err != nil {
 			return err
 		}
 	}
@@ -203,7 +199,7 @@ func (r *mirrorRun) connectSource(ctx context.Context) error {
 		return err
 	}
 	r.config.Volume = eggs.InodeID(m.Volume)
-	source, cause := r.o.openSource(ctx, m, r.sourceKeyFile)
+	source, cause := openSource(ctx, r.o, m, r.sourceKeyFile)
 	r.config.Source = source
 	mayTakeOver := !r.once && isTemporary(cause) && m.State != wire.Mirror_PROMOTING
 	if cause == nil || ctx.Err() != nil || r.waiting == nil && !mayTakeOver {
@@ -224,7 +220,7 @@ func (r *mirrorRun) connectSource(ctx context.Context) error {
 // logger returns the logger for what package mirror says within a round.
 func (r *mirrorRun) logger() *slog.Logger {
 	level := slog.LevelInfo
-	if r.o.quiet {
+	if r.o.Quiet {
 		level = slog.LevelWarn
 	}
 	return slog.New(slog.NewTextHandler(&r.meter, &slog.HandlerOptions{Level: level}))

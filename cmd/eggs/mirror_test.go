@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
@@ -28,12 +30,12 @@ type site struct {
 func newSite(t *testing.T, id eggs.ClusterID) site {
 	w := memcluster.New(t, memcluster.Config{Cluster: id})
 	s := commandScript{t, w.Client(), []string{"--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)}}
-	s.run(exitOK, "volume make /v")
+	s.run(cli.ExitOK, "volume make /v")
 	key := s.withNewKey("mirror", "--role client --volume /v").flags[3]
 	return site{s, w.Nodes[0].Addr + "/", " --source-key-file " + key, w}
 }
 
-func (s site) put(name, text string) { write(s.T, s.c, s.attr("/v").ID, name, text) }
+func (s site) put(name, text string) { clitest.Write(s.T, s.c, s.attr("/v").ID, name, text) }
 
 func (s site) record() *wire.Mirror {
 	m, err := s.c.Mirror(s.Context(), s.attr("/v").ID)
@@ -47,8 +49,8 @@ func (s site) runDuring(code int, line, want string, do func(interrupt func())) 
 	ctx, interrupt := context.WithCancel(s.Context())
 	defer interrupt()
 	got := make(chan int, 1)
-	out := captureOutput(s.T, func() {
-		go func() { got <- report(execute(ctx, append(strings.Fields(line), s.flags...))) }()
+	out := clitest.CaptureOutput(s.T, func() {
+		go func() { got <- cli.Report(execute(ctx, append(strings.Fields(line), s.flags...))) }()
 		do(interrupt)
 		if c := <-got; c != code {
 			s.Errorf("eggs %s: exit code %d, want %d", line, c, code)
@@ -63,47 +65,47 @@ func (s site) runDuring(code int, line, want string, do func(interrupt func())) 
 func TestMirrorCommands(t *testing.T) {
 	a, b := newSite(t, 0xa), newSite(t, 0xb)
 	once := "mirror run /v --once"
-	b.run(exitOK, "mirror list -o json", "[]")
-	b.run(exitUsage, "mirror follow /v host", "must be ADDR[,ADDR…]/PATH")
-	b.run(exitUsage, "mirror follow /v /d", "must be ADDR[,ADDR…]/PATH")
-	b.run(exitUsage, "mirror follow /v host:port/", "must be HOST or HOST:PORT")
-	b.run(exitUsage, "mirror follow --max-lag 0 /v "+a.source, "must be a positive duration")
-	b.run(exitUsage, once, "--source-key-file is required")
-	b.run(exitUsage, once+a.key+" --every 1m", "exclude each other")
-	b.run(exitNotFound, "mirror follow /no "+a.source, "there is no such volume")
-	b.run(exitFailure, "mirror follow /v "+b.source+"v/d", "/v: invalid: a volume cannot follow itself")
-	b.run(exitNotFound, "mirror run /v"+a.key, "/v: the volume follows no source")
-	b.run(exitNotFound, "mirror promote /v", "/v: the volume follows no source")
+	b.run(cli.ExitOK, "mirror list -o json", "[]")
+	b.run(cli.ExitUsage, "mirror follow /v host", "must be ADDR[,ADDR…]/PATH")
+	b.run(cli.ExitUsage, "mirror follow /v /d", "must be ADDR[,ADDR…]/PATH")
+	b.run(cli.ExitUsage, "mirror follow /v host:port/", "must be HOST or HOST:PORT")
+	b.run(cli.ExitUsage, "mirror follow --max-lag 0 /v "+a.source, "must be a positive duration")
+	b.run(cli.ExitUsage, once, "--source-key-file is required")
+	b.run(cli.ExitUsage, once+a.key+" --every 1m", "exclude each other")
+	b.run(cli.ExitNotFound, "mirror follow /no "+a.source, "there is no such volume")
+	b.run(cli.ExitFailure, "mirror follow /v "+b.source+"v/d", "/v: invalid: a volume cannot follow itself")
+	b.run(cli.ExitNotFound, "mirror run /v"+a.key, "/v: the volume follows no source")
+	b.run(cli.ExitNotFound, "mirror promote /v", "/v: the volume follows no source")
 
-	b.run(exitOK, "mirror follow --max-lag 2h /v "+a.source+"typo", "is read-only")
-	b.run(exitOK, "mirror follow /v "+a.source, "start 'eggs mirror run' again")
-	b.run(exitOK, "mirror list", "2h new "+a.source+" /v")
-	b.run(exitFailure, "mkdir /v/d", "read-only")
-	b.run(exitPermission, "mirror run /v"+b.key, "connecting to the source at")
-	b.run(exitNotFound, "mirror run /v --source-key-file /no/key", "--source-key-file /no/key: there is no such file")
+	b.run(cli.ExitOK, "mirror follow --max-lag 2h /v "+a.source+"typo", "is read-only")
+	b.run(cli.ExitOK, "mirror follow /v "+a.source, "start 'eggs mirror run' again")
+	b.run(cli.ExitOK, "mirror list", "2h new "+a.source+" /v")
+	b.run(cli.ExitFailure, "mkdir /v/d", "read-only")
+	b.run(cli.ExitPermission, "mirror run /v"+b.key, "connecting to the source at")
+	b.run(cli.ExitNotFound, "mirror run /v --source-key-file /no/key", "--source-key-file /no/key: there is no such file")
 	a.put("f", "one")
-	b.run(exitOK, once+a.key, "/v: up to date as of", "1 written")
-	b.run(exitOK, "mirror verify /v"+a.key, "equal")
-	b.run(exitOK, "mirror list -o json", `"state": "following"`, `"lagging": false`, `"failed": []`)
+	b.run(cli.ExitOK, once+a.key, "/v: up to date as of", "1 written")
+	b.run(cli.ExitOK, "mirror verify /v"+a.key, "equal")
+	b.run(cli.ExitOK, "mirror list -o json", `"state": "following"`, `"lagging": false`, `"failed": []`)
 
 	a.put("lost", "only at A")
-	b.run(exitOK, "mirror promote /v", "its data is as of", "is still writable")
+	b.run(cli.ExitOK, "mirror promote /v", "its data is as of", "is still writable")
 	if seed.Sample(t, true, false) { // each further round costs two epochs of all shards
 		return
 	}
 	b.put("f", "two")
-	a.run(exitOK, "mirror follow /v "+b.source)
+	a.run(cli.ExitOK, "mirror follow /v "+b.source)
 	a.run(exitFatal, once+b.key, "lost", "--rollback")
-	a.run(exitOK, "mirror list", "failing", "/v: the last attempt failed")
-	a.run(exitOK, once+b.key+" --rollback -o json", `"snapshot":"mirror-`)
-	a.run(exitNotFound, "cat /v/lost")
+	a.run(cli.ExitOK, "mirror list", "failing", "/v: the last attempt failed")
+	a.run(cli.ExitOK, once+b.key+" --rollback -o json", `"snapshot":"mirror-`)
+	a.run(cli.ExitNotFound, "cat /v/lost")
 
 	b.put("last", "three")
-	b.run(exitOK, "mirror follow /v "+a.source)
-	a.run(exitOK, once+b.key)
-	a.run(exitOK, "mirror promote /v -o json", `"as_of"`)
-	a.run(exitOK, "cat /v/f /v/last", "twothree")
-	b.run(exitOK, once+a.key)
+	b.run(cli.ExitOK, "mirror follow /v "+a.source)
+	a.run(cli.ExitOK, once+b.key)
+	a.run(cli.ExitOK, "mirror promote /v -o json", `"as_of"`)
+	a.run(cli.ExitOK, "cat /v/f /v/last", "twothree")
+	b.run(cli.ExitOK, once+a.key)
 
 	// The service keeps running until it is interrupted or fenced.
 	nextRound := func() {
@@ -115,32 +117,32 @@ func TestMirrorCommands(t *testing.T) {
 		_, err := b.c.TakeOverMirror(t.Context(), b.attr("/v").ID)
 		require.NoError(t, err)
 	})
-	b.runDuring(exitOK, "mirror run /v --every 1ms"+a.key, "/v: stopped", func(interrupt func()) {
+	b.runDuring(cli.ExitOK, "mirror run /v --every 1ms"+a.key, "/v: stopped", func(interrupt func()) {
 		nextRound()
 		interrupt()
 	})
 
 	// The source loses its base, so only --resync goes on.
 	a.put("newest", "four")
-	b.run(exitOK, once+a.key)
-	a.run(exitOK, "snapshot remove /v "+b.record().Base)
+	b.run(cli.ExitOK, once+a.key)
+	a.run(cli.ExitOK, "snapshot remove /v "+b.record().Base)
 	b.run(exitFatal, "mirror run /v"+a.key, "no longer has the snapshot", "--resync")
-	b.run(exitOK, once+a.key+" --resync", "before-resync-")
-	b.run(exitOK, "cat /v/newest", "four")
+	b.run(cli.ExitOK, once+a.key+" --resync", "before-resync-")
+	b.run(cli.ExitOK, "cat /v/newest", "four")
 
 	// The replica is changed with the token, and that tree is recorded as the last round's.
 	w, err := b.c.TakeOverMirror(t.Context(), b.attr("/v").ID)
 	require.NoError(t, err)
 	ctx, volume, base := w.Context(t.Context()), b.attr("/v").ID, b.record().Base
 	require.NoError(t, b.c.Unlink(ctx, volume, "newest", b.attr("/v/newest").ID))
-	b.run(exitOK, "snapshot remove /v "+base)
+	b.run(cli.ExitOK, "snapshot remove /v "+base)
 	s, err := b.c.MakeSnapshot(ctx, volume, base, client.SnapshotOptions{})
 	require.NoError(t, err)
 	require.NoError(t, w.Update(ctx, func(m *wire.Mirror) { m.BaseEpoch, m.Failed = s.Epoch, []string{"a\x1bb"} }))
-	b.run(exitFailure, "mirror verify /v"+a.key, "/v/newest: type: file at the source, missing at the replica")
-	b.run(exitFailure, "mirror verify /v -o json"+a.key, `"path":"/v/newest"`, `"differences":`)
-	b.run(exitOK, "mirror list", "partial", quoted("/v/a\x1bb")+": old or missing")
-	b.run(exitOK, "mirror promote /v", quoted("/v/a\x1bb")+": old or missing")
+	b.run(cli.ExitFailure, "mirror verify /v"+a.key, "/v/newest: type: file at the source, missing at the replica")
+	b.run(cli.ExitFailure, "mirror verify /v -o json"+a.key, `"path":"/v/newest"`, `"differences":`)
+	b.run(cli.ExitOK, "mirror list", "partial", cli.Quoted("/v/a\x1bb")+": old or missing")
+	b.run(cli.ExitOK, "mirror promote /v", cli.Quoted("/v/a\x1bb")+": old or missing")
 }
 
 // TestMirrorRunWaitsForSource: a service that starts while its source is down keeps trying, says why in the mirror,
@@ -156,12 +158,12 @@ func TestMirrorRunWaitsForSource(t *testing.T) {
 		}
 	}()
 	b := newSite(t, 0xb)
-	b.run(exitOK, "mirror follow /v "+silent.Addr().String()+"/")
+	b.run(cli.ExitOK, "mirror follow /v "+silent.Addr().String()+"/")
 	defer func(was time.Duration) { sourceTimeout = was }(sourceTimeout)
 	sourceTimeout = time.Millisecond
 
 	token := b.record().Token
-	b.run(exitUnreachable, "mirror run /v --once"+b.key, "/v: no node of the source answers")
+	b.run(cli.ExitUnreachable, "mirror run /v --once"+b.key, "/v: no node of the source answers")
 	if b.record().Token != token {
 		t.Error("a run that gave up has replaced the token")
 	}

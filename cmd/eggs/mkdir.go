@@ -9,15 +9,16 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 )
 
-func mkdirCommand(o *options) *cobra.Command {
+func mkdirCommand(o *cli.Options) *cobra.Command {
 	var parents bool
 	cmd := &cobra.Command{
-		Use: "mkdir PATH…", Short: "create directories", Args: args(cobra.MinimumNArgs(1)),
+		Use: "mkdir PATH…", Short: "create directories", Args: cli.Args(cobra.MinimumNArgs(1)),
 		Example: "  eggs mkdir -p /data/2026/run1",
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			fsys := eggsfs.New(c).WithContext(ctx)
 			for _, p := range paths {
 				if err := makeDir(fsys, p, parents); err != nil {
@@ -41,7 +42,7 @@ func makeDir(fsys *eggsfs.FS, p string, parents bool) error {
 		if err != nil {
 			return err
 		}
-		return errorAt(p, fsys.Mkdir(name, mode))
+		return cli.ErrorAt(p, fsys.Mkdir(name, mode))
 	}
 	p, err := fspath.Clean(p)
 	if err != nil {

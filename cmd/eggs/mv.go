@@ -9,14 +9,15 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
-func mvCommand(o *options) *cobra.Command {
+func mvCommand(o *cli.Options) *cobra.Command {
 	var noReplace bool
 	cmd := &cobra.Command{
-		Use: "mv FROM TO", Short: "rename a file, symlink or directory", Args: args(cobra.ExactArgs(2)),
+		Use: "mv FROM TO", Short: "rename a file, symlink or directory", Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `mv renames FROM to TO, or moves it into TO if that is a directory.
 A file that is replaced becomes an old version. The rename is atomic: the name
 always exists, and a reader sees either the old content or the new.
@@ -26,25 +27,25 @@ Nothing moves between volumes: use 'eggs cp' and 'eggs rm'.
 If a directory inherits weaker policies at TO, such as a shorter retention, that is
 reported on standard error, and needs a confirmation on a terminal.
 
-` + exitCodes,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+` + cli.ExitCodes,
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			losses, err := moveLosses(ctx, c, a[0], a[1])
-			if err != nil && !pathKinds[eggs.KindOf(err)] { // move explains a bad path
+			if err != nil && !cli.PathKinds[eggs.KindOf(err)] { // move explains a bad path
 				return err
 			}
-			return o.unprotect(ctx, losses, func() error {
+			return o.Unprotect(ctx, losses, func() error {
 				return move(eggsfs.New(c).WithContext(ctx), a[0], a[1], noReplace)
 			})
 		}),
 	}
 	cmd.Flags().BoolVarP(&noReplace, "no-replace", "n", false, "fail if TO exists")
-	return o.withYesFlag(cmd)
+	return o.WithYesFlag(cmd)
 }
 
 // moveLosses describes the protection that a directory loses under its new parent. The old versions of a file stay
 // where they are.
 func moveLosses(ctx context.Context, c *client.Client, from, to string) ([]string, error) {
-	from, dir, err := walkTo(ctx, c, from)
+	from, dir, err := cli.WalkTo(ctx, c, from)
 	if err != nil || !dir.ID.IsDir() || dir.IsVolume() || dir.ID == c.Root() {
 		return nil, err
 	}
@@ -94,9 +95,9 @@ func move(fsys *eggsfs.FS, from, to string, noReplace bool) error {
 	var e *eggs.Error
 	switch {
 	case errors.As(err, &e) && e.Kind == eggs.Loop && e.Err == nil: // with a cause it is a loop of symlinks
-		return withAdvice(errorAt(from, err), "a directory can't go into itself")
+		return cli.WithAdvice(cli.ErrorAt(from, err), "a directory can't go into itself")
 	case errors.Is(err, eggs.NotExist):
-		return errorAt(from, err)
+		return cli.ErrorAt(from, err)
 	}
-	return errorAt(to, err)
+	return cli.ErrorAt(to, err)
 }

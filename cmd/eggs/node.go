@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/membership"
@@ -14,13 +15,13 @@ import (
 	"eggsfs/wire"
 )
 
-func nodeCommand(o *options) *cobra.Command {
+func nodeCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "node", Short: "list, drain and remove nodes", Args: args(cobra.NoArgs),
+		Use: "node", Short: "list, drain and remove nodes", Args: cli.Args(cobra.NoArgs),
 		Long: `Specify a node by its id, a prefix of the id, its address or its host name. A name that
 matches several nodes is rejected.
 
-` + exitCodes,
+` + cli.ExitCodes,
 	}
 	cmd.AddCommand(nodeListCommand(o), nodeOKToStopCommand(o), nodeDrainCommand(o), nodeRemoveCommand(o))
 	return cmd
@@ -52,16 +53,16 @@ func nodeRowOf(ctx context.Context, m *membership.View, f *wire.NodeFact) nodeRo
 	return r
 }
 
-func nodeListCommand(o *options) *cobra.Command {
+func nodeListCommand(o *cli.Options) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "list nodes with their state, replicas and blocks", Args: args(cobra.NoArgs),
+		Use: "list", Short: "list nodes with their state, replicas and blocks", Args: cli.Args(cobra.NoArgs),
 		Long: `list shows every node: its state (ready, starting, stalled, down, draining, drained,
 lost), the replicas that it holds and leads, the blocks on its disks, its software version,
 and the newest protocol that it supports ('eggs status' shows the cluster's protocol).
 --all includes removed nodes.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		RunE: withMembers(o, func(ctx context.Context, _ *client.Client, m *membership.View, _ []string) error {
 			rows := []nodeRow{}
 			for _, f := range m.Facts.Nodes {
@@ -69,11 +70,11 @@ and the newest protocol that it supports ('eggs status' shows the cluster's prot
 					rows = append(rows, nodeRowOf(ctx, m, f))
 				}
 			}
-			o.warnStale(m)
-			if o.json() {
-				return printJSON(rows)
+			warnStale(o, m)
+			if o.JSON() {
+				return cli.PrintJSON(rows)
 			}
-			w := newTable(stdout,
+			w := cli.NewTable(cli.Stdout,
 				"NODE\tADDRESS\tDOMAIN\tSTATE\tREPLICAS\tLEADS\tDISKS\tBLOCKS\tVERSION\tPROTOCOL\tHOST")
 			for _, r := range rows {
 				blocks := fmt.Sprint(r.Blocks)
@@ -81,7 +82,7 @@ and the newest protocol that it supports ('eggs status' shows the cluster's prot
 					blocks += "+?"
 				}
 				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s\n",
-					r.ID, quoted(r.Address), quoted(r.Domain),
+					r.ID, cli.Quoted(r.Address), cli.Quoted(r.Domain),
 					r.State, r.Replicas, r.Leads, r.Disks, blocks, display.Cell(r.Version), r.Protocol,
 					display.Cell(r.Host))
 			}
@@ -92,18 +93,18 @@ and the newest protocol that it supports ('eggs status' shows the cluster's prot
 	return cmd
 }
 
-func nodeDrainCommand(o *options) *cobra.Command {
+func nodeDrainCommand(o *cli.Options) *cobra.Command {
 	var undo, noWait, acceptRisk bool
 	cmd := &cobra.Command{
 		Use: "drain NODE", Short: "move all replicas and blocks off a node, without downtime",
-		Args: args(cobra.ExactArgs(1)),
+		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `drain moves a node's replicas, leaderships and blocks to the other nodes and waits until it
 is empty; 'eggs node remove' can then remove it. It is refused if too few nodes would remain,
 or if they could not hold the files so that these survive the loss of another node or rack.
 It warns if fewer than three racks would stay, but does not refuse that.
 Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *membership.View, a []string) error {
 			f, err := m.FindNode(a[0])
 			if err != nil {
@@ -113,19 +114,19 @@ Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 			if undo {
 				err = m.UndrainNode(ctx, f)
 			} else if err = m.DrainNode(ctx, f, acceptRisk); err == nil && (acceptRisk || f.Draining) {
-				o.warnOfRisk(ctx, m, name, m.DisksOf(f.Id)...)
+				warnOfRisk(ctx, o, m, name, m.DisksOf(f.Id)...)
 			}
 			if err != nil {
 				return explainRefusal("eggs node drain", a[0], err)
 			}
 			if warning := m.DomainWarning(f); warning != "" && !undo {
-				o.warn("%s: %s", name, warning)
+				o.Warn("%s: %s", name, warning)
 			}
 			if undo || noWait {
-				o.sayDraining(ctx, m, name, !undo, m.DisksOf(f.Id)...)
+				sayDraining(ctx, o, m, name, !undo, m.DisksOf(f.Id)...)
 				return nil
 			}
-			return o.waitDrained(ctx, c, name, func(m *membership.View) (membership.Remainder, error) {
+			return waitDrained(ctx, o, c, name, func(m *membership.View) (membership.Remainder, error) {
 				return m.NodeRemainder(ctx, f), nil
 			})
 		}),
@@ -136,10 +137,10 @@ Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 	return cmd
 }
 
-func nodeRemoveCommand(o *options) *cobra.Command {
+func nodeRemoveCommand(o *cli.Options) *cobra.Command {
 	var loss lossFlags
 	cmd := &cobra.Command{
-		Use: "remove NODE", Short: "remove a node from the cluster", Args: args(cobra.ExactArgs(1)),
+		Use: "remove NODE", Short: "remove a node from the cluster", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `remove removes an empty node from the cluster (run 'eggs node drain' first). It is refused
 if data would be lost. The node's id can never rejoin.
 
@@ -150,7 +151,7 @@ responds, and if a group would lose its majority, because that cannot be repaire
 
 ` + lossHelp + `
 
-` + exitCodes,
+` + cli.ExitCodes,
 		RunE: withMembers(o, func(ctx context.Context, _ *client.Client, m *membership.View, a []string) error {
 			f, err := m.FindNode(a[0])
 			if err != nil {
@@ -163,23 +164,23 @@ responds, and if a group would lose its majority, because that cannot be repaire
 	return cmd
 }
 
-func removeNode(ctx context.Context, o *options, m *membership.View, f *wire.NodeFact, loss lossFlags) error {
+func removeNode(ctx context.Context, o *cli.Options, m *membership.View, f *wire.NodeFact, loss lossFlags) error {
 	if warning := safety.RemovalWarning(m.Facts, f.Id); warning != "" {
-		o.warn("node %s: %s", eggs.NodeID(f.Id), warning)
+		o.Warn("node %s: %s", eggs.NodeID(f.Id), warning)
 	}
 	switch id := eggs.NodeID(f.Id).String(); {
 	case f.Removed:
-		o.say("node %s is removed already", id)
+		o.Say("node %s is removed already", id)
 	case loss.lost:
 		if err := m.DeclareNodeLost(ctx, f, loss.options(o)); err != nil {
 			return explainRefusal("eggs node remove --lost", id, err)
 		}
-		o.say("node %s is declared lost; 'eggs status' shows what is missing until it is replaced", id)
+		o.Say("node %s is declared lost; 'eggs status' shows what is missing until it is replaced", id)
 	default:
 		if err := m.RemoveNode(ctx, f); err != nil {
 			return explainRefusal("eggs node remove", id, err)
 		}
-		o.say("node %s is removed", id)
+		o.Say("node %s is removed", id)
 	}
 	return nil
 }

@@ -7,13 +7,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/maintenance/membership"
 )
 
-func nodeOKToStopCommand(o *options) *cobra.Command {
+func nodeOKToStopCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use: "ok-to-stop NODE…", Short: "check whether nodes can be stopped without an outage",
-		Args: args(cobra.MinimumNArgs(1)),
+		Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: `ok-to-stop checks whether the cluster stays available if these nodes are stopped together,
 given the nodes, disks and blocks that are missing already:
 
@@ -41,7 +42,7 @@ Exit codes: 0 ok to stop, 1 not ok, 2 usage, 3 no such node, 4 it can't tell, 5 
 				}
 				nodes = append(nodes, f.Id)
 			}
-			r, err := m.CheckStop(ctx, nodes, o.json())
+			r, err := m.CheckStop(ctx, nodes, o.JSON())
 			if err != nil {
 				return err
 			}
@@ -50,29 +51,29 @@ Exit codes: 0 ok to stop, 1 not ok, 2 usage, 3 no such node, 4 it can't tell, 5 
 			}
 			switch r.Verdict {
 			case membership.Refused:
-				return codeError{exitFailure}
+				return cli.ExitWith(cli.ExitFailure)
 			case membership.Unknown:
-				return codeError{exitUnreachable}
+				return cli.ExitWith(cli.ExitUnreachable)
 			}
 			return nil
 		}),
 	}
 }
 
-func printStopReport(o *options, r *membership.StopReport) error {
-	if o.json() {
-		return printJSON(r)
+func printStopReport(o *cli.Options, r *membership.StopReport) error {
+	if o.JSON() {
+		return cli.PrintJSON(r)
 	}
-	if o.quiet {
+	if o.Quiet {
 		return nil
 	}
 	for _, c := range r.Checks {
-		fmt.Fprintf(stdout, "%-8s  %-7s  %s\n", c.Name, c.Verdict, c.Detail)
+		fmt.Fprintf(cli.Stdout, "%-8s  %-7s  %s\n", c.Name, c.Verdict, c.Detail)
 	}
 	for _, text := range r.Warnings {
-		fmt.Fprintln(stdout, "warning:", text)
+		fmt.Fprintln(cli.Stdout, "warning:", text)
 	}
-	_, err := fmt.Fprintln(stdout, map[membership.Verdict]string{
+	_, err := fmt.Fprintln(cli.Stdout, map[membership.Verdict]string{
 		membership.OK:      "ok to stop",
 		membership.Unknown: "can't tell: do not stop yet",
 		membership.Refused: "NOT ok to stop",

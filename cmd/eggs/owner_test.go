@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"eggsfs"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -106,7 +107,7 @@ func TestChangeBelow(t *testing.T) {
 		fsys.WriteFile("d/program", nil, setID|0o755), fsys.WriteFile("d/data", nil, setID|0o644)))
 	for _, line := range []string{"chown -R 5:6 /d", "chmod -R o-r /d"} {
 		code, out := runCommand(t, append(strings.Fields(line), "--cluster", w.Nodes[0].Addr, "--key-file", key))
-		if code != exitOK {
+		if code != cli.ExitOK {
 			t.Fatalf("eggs %s: exit code %d: %s", line, code, out)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"eggsfs"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/fuse"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
@@ -131,7 +132,7 @@ func TestRandomRelativePaths(t *testing.T) {
 			code, out := runCommand(t, append(strings.Fields(ours), s.flags...))
 			history += fmt.Sprintf("%s: exit code %d %s\n", ours, code, out)
 			got := contentsOf(t, eggsfs.New(s.c), "home/"+w.name)
-			if code != exitOK && maps.Equal(got, want) {
+			if code != cli.ExitOK && maps.Equal(got, want) {
 				continue
 			}
 			said, err := w.coreutils(theirs)

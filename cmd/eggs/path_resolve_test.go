@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/fuse"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
@@ -45,14 +47,14 @@ func eachCommand(cmd *cobra.Command, f func(*cobra.Command)) {
 // TestPathArgumentsAreComplete: a new command would otherwise refuse relative paths, and accept mistaken ones.
 func TestPathArgumentsAreComplete(t *testing.T) {
 	local := []string{"sync", "warm", "backup", "restore", "disk add"}
-	eachCommand(newRoot(&options{}), func(cmd *cobra.Command) {
-		name := commandName(cmd)
+	eachCommand(newRoot(&cli.Options{}), func(cmd *cobra.Command) {
+		name := cli.CommandName(cmd)
 		takesPath := regexp.MustCompile(`PATH|DIR|FROM|VOLUME`).MatchString(cmd.Use) && !slices.Contains(local, name)
 		hasLine := slices.ContainsFunc(pathLines, func(l string) bool {
 			return strings.HasPrefix(strings.TrimPrefix(l, "!"), name+" ")
 		})
 		lacksLine := takesPath && !hasLine
-		if takesPath != (pathArguments[name] != nil) || lacksLine {
+		if takesPath != (cli.PathArguments[name] != nil) || lacksLine {
 			t.Errorf("%s: pathArguments or pathLines does not fit %q", name, cmd.Use)
 		}
 	})
@@ -66,12 +68,12 @@ type mountScript struct {
 
 func newMountScript(t *testing.T) mountScript {
 	needs.Mount(t)
-	was := mountTable
-	t.Cleanup(func() { mountTable = was })
-	mountTable = filepath.Join(t.TempDir(), "mountinfo")
+	was := cli.MountTable
+	t.Cleanup(func() { cli.MountTable = was })
+	cli.MountTable = filepath.Join(t.TempDir(), "mountinfo")
 	w := memcluster.New(t, memcluster.Config{})
 	s := commandScript{t, w.Client(), []string{"--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)}}
-	s.run(exitOK, "mkdir /home")
+	s.run(cli.ExitOK, "mkdir /home")
 	return mountScript{s, w}
 }
 
@@ -87,7 +89,7 @@ func (s mountScript) mount(c fuse.Config) string {
 	lines := slices.DeleteFunc(strings.SplitAfter(string(table), "\n"), func(l string) bool { // of other tests
 		return strings.Contains(l, "fuse.eggsfs") && !strings.Contains(l, filepath.Dir(c.Mountpoint))
 	})
-	require.NoError(s, os.WriteFile(mountTable, []byte(strings.Join(lines, "")), 0o600))
+	require.NoError(s, os.WriteFile(cli.MountTable, []byte(strings.Join(lines, "")), 0o600))
 	return c.Mountpoint
 }
 
@@ -115,10 +117,10 @@ func TestPathsOfAllCommands(t *testing.T) {
 		dir := memcluster.Mkdir(t, s.c, s.attr("/home").ID, filepath.Base(top))
 		memcluster.Mkdir(t, s.c, memcluster.Mkdir(t, s.c, dir, "d"), "e")
 		memcluster.MakeVolume(t, s.c, dir, "v", nil)
-		write(t, s.c, dir, "f", "text")
-		write(t, s.c, dir, "gone", "text")
+		clitest.Write(t, s.c, dir, "f", "text")
+		clitest.Write(t, s.c, dir, "gone", "text")
 		require.NoError(t, s.c.Unlink(t.Context(), dir, "gone", 0))
-		s.run(exitOK, "snapshot make "+top+"/d s")
+		s.run(cli.ExitOK, "snapshot make "+top+"/d s")
 		t.Chdir(filepath.Join(mount, filepath.Base(top)))
 	}
 	run := func(line, kind string, flags []string) (code int, out string) {
@@ -134,14 +136,14 @@ func TestPathsOfAllCommands(t *testing.T) {
 		answers := slices.ContainsFunc(withoutKeyLines, func(l string) bool { return strings.HasPrefix(line, l) })
 		newTree()
 		code, out := run(line, "mistaken", s.flags)
-		if code != exitNotFound || !strings.Contains(out, " it is "+top+"/") {
+		if code != cli.ExitNotFound || !strings.Contains(out, " it is "+top+"/") {
 			t.Errorf("%s, mistaken: exit code %d: %s", line, code, out)
 		}
 		for _, kind := range []string{"absolute", "relative", "mistaken"} {
 			if answers && kind != "absolute" {
 				continue
 			}
-			if code, out := run(line, kind, nil); code == exitOK {
+			if code, out := run(line, kind, nil); code == cli.ExitOK {
 				t.Errorf("%s, %s without a key succeeds: %s", line, kind, out)
 			}
 		}
@@ -149,7 +151,7 @@ func TestPathsOfAllCommands(t *testing.T) {
 			t.Errorf("%s was refused, and leaves %s", line, got)
 		}
 		wantCode, out := run(line, "absolute", s.flags)
-		if (wantCode != exitOK) != fails {
+		if (wantCode != cli.ExitOK) != fails {
 			t.Errorf("%s: exit code %d: %s", line, wantCode, out)
 		}
 		want := s.state(top)
@@ -165,76 +167,76 @@ func TestPathsOfAllCommands(t *testing.T) {
 			same("mistaken", nil)
 		}
 	}
-	s.run(exitNotFound, "ls /"+strings.Split(mount, "/")[1])
+	s.run(cli.ExitNotFound, "ls /"+strings.Split(mount, "/")[1])
 }
 
 // TestRelativePathsFollowKernel: a relative path never names anything but what the kernel finds there.
 func TestRelativePathsFollowKernel(t *testing.T) {
 	s := newMountScript(t)
 	mount := s.mount(fuse.Config{})
-	s.run(exitOK, "mkdir -p /home/a/b /home/cwd /outside")
-	write(t, s.c, s.attr("/home/a").ID, "f", "of a")
+	s.run(cli.ExitOK, "mkdir -p /home/a/b /home/cwd /outside")
+	clitest.Write(t, s.c, s.attr("/home/a").ID, "f", "of a")
 	t.Chdir(mount + "/cwd")
 	require.NoError(t, os.Symlink(mount+"/a/b", "link"))
-	s.run(exitOK, "cat link/../f", "of a")
+	s.run(cli.ExitOK, "cat link/../f", "of a")
 	require.NoError(t, os.Symlink("../../outside", "up"))
 	for _, line := range []string{"rm -r link/", "mv ../a/f link", "cp -r --delete ../a/. up/", "policy set up quota=1GiB"} {
-		s.run(exitUsage, line, "a symlink")
+		s.run(cli.ExitUsage, line, "a symlink")
 	}
-	s.run(exitOK, "cp ../a/f link/.")
-	s.run(exitOK, "rm link up")
-	s.run(exitOK, "stat /home/a/b/f")
-	s.run(exitOK, "find", "find searches /", "/outside")
-	s.run(exitUsage, "rm -r .")
-	s.run(exitUsage, "rm -r ../a/b/../")
-	s.run(exitUsage, "ls ../../outside")
-	s.run(exitNotFound, "mkdir -p no/../../../new")
-	s.run(exitUsage, "ls ../a/.snapshot/1s/f", "it is --at 1s /home/a/f")
+	s.run(cli.ExitOK, "cp ../a/f link/.")
+	s.run(cli.ExitOK, "rm link up")
+	s.run(cli.ExitOK, "stat /home/a/b/f")
+	s.run(cli.ExitOK, "find", "find searches /", "/outside")
+	s.run(cli.ExitUsage, "rm -r .")
+	s.run(cli.ExitUsage, "rm -r ../a/b/../")
+	s.run(cli.ExitUsage, "ls ../../outside")
+	s.run(cli.ExitNotFound, "mkdir -p no/../../../new")
+	s.run(cli.ExitUsage, "ls ../a/.snapshot/1s/f", "it is --at 1s /home/a/f")
 
-	s.run(exitOK, "mv /home/cwd /home/a/moved")
-	s.run(exitOK, "mkdir /home/cwd")
-	s.run(exitOK, "mkdir x")
-	s.run(exitOK, "rm -r /home/a/moved/x")
-	s.run(exitOK, "mv /home/cwd /home/other")
-	s.run(exitOK, "rm -r /home/a/moved")
-	s.run(exitOK, "mv /home/other /home/a/moved")
-	if code, out := runCommand(t, append([]string{"mkdir", "y"}, s.flags...)); code == exitOK {
+	s.run(cli.ExitOK, "mv /home/cwd /home/a/moved")
+	s.run(cli.ExitOK, "mkdir /home/cwd")
+	s.run(cli.ExitOK, "mkdir x")
+	s.run(cli.ExitOK, "rm -r /home/a/moved/x")
+	s.run(cli.ExitOK, "mv /home/cwd /home/other")
+	s.run(cli.ExitOK, "rm -r /home/a/moved")
+	s.run(cli.ExitOK, "mv /home/other /home/a/moved")
+	if code, out := runCommand(t, append([]string{"mkdir", "y"}, s.flags...)); code == cli.ExitOK {
 		t.Errorf("mkdir in a removed directory: %s", out)
 	}
 
 	local := t.TempDir()
 	t.Chdir(local)
 	require.NoError(t, os.Symlink(mount+"/a", "link"))
-	s.run(exitUsage, "rm -r link")
-	s.run(exitOK, "cat link/f", "of a")
+	s.run(cli.ExitUsage, "rm -r link")
+	s.run(cli.ExitOK, "cat link/f", "of a")
 
 	t.Chdir(filepath.Dir(mount))
-	s.run(exitUsage, "get -r --delete "+filepath.Base(mount)+" "+local, "a mount point")
-	s.run(exitOK, "ls "+filepath.Base(mount)+"/.")
+	s.run(cli.ExitUsage, "get -r --delete "+filepath.Base(mount)+" "+local, "a mount point")
+	s.run(cli.ExitOK, "ls "+filepath.Base(mount)+"/.")
 
 	t.Chdir(s.mount(fuse.Config{ReadOnly: true}))
-	s.run(exitUsage, "rm a/f", "read-only", "it is /home/a/f")
+	s.run(cli.ExitUsage, "rm a/f", "read-only", "it is /home/a/f")
 
 	// The other cluster has the same paths and ids.
 	other := newCommandScript(t)
-	other.run(exitOK, "mkdir -p /home/a/b")
+	other.run(cli.ExitOK, "mkdir -p /home/a/b")
 	t.Chdir(mount)
-	other.run(exitUsage, "rm -r a", "of another cluster")
-	other.run(exitOK, "du a", "a/b")
+	other.run(cli.ExitUsage, "rm -r a", "of another cluster")
+	other.run(cli.ExitOK, "du a", "a/b")
 }
 
 // TestRelativePathsWithConfinedKey: the key sees its volume as /, and nothing else.
 func TestRelativePathsWithConfinedKey(t *testing.T) {
 	s := newMountScript(t)
-	s.run(exitOK, "volume make /home/ann")
-	s.run(exitOK, "mkdir /home/ann/d /home/d")
+	s.run(cli.ExitOK, "volume make /home/ann")
+	s.run(cli.ExitOK, "mkdir /home/ann/d /home/d")
 	t.Chdir(s.mount(fuse.Config{Semantics: fuse.Semantics{CrossVolumes: true}}))
 	ann := s.commandScript
 	ann.flags = []string{"--cluster", s.flags[1], "--key-file", s.w.ConfinedKeyFile(s.attr("/home/ann").ID)}
-	ann.run(exitOK, "mkdir ann/d/new")
-	s.run(exitOK, "stat /home/ann/d/new")
-	ann.run(exitUsage, "rm -r d", "with that mount's key it is /home/d")
-	ann.run(exitOK, "du d")
+	ann.run(cli.ExitOK, "mkdir ann/d/new")
+	s.run(cli.ExitOK, "stat /home/ann/d/new")
+	ann.run(cli.ExitUsage, "rm -r d", "with that mount's key it is /home/d")
+	ann.run(cli.ExitOK, "du d")
 }
 
 // TestOutdatedNamesOfKernel: the commands that leave a path to the kernel acted on the directory that had been renamed.
@@ -242,7 +244,7 @@ func TestOutdatedNamesOfKernel(t *testing.T) {
 	needs.Time(t)
 	s := newMountScript(t)
 	t.Chdir(s.mount(fuse.Config{}))
-	s.run(exitOK, "put -r "+localTree(t, "other")+" /upload")
+	s.run(cli.ExitOK, "put -r "+localTree(t, "other")+" /upload")
 	trees := 0
 	// replaced returns a name that was just given to a new directory, and the path of the old one.
 	replaced := func() (name, old string) {
@@ -250,39 +252,39 @@ func TestOutdatedNamesOfKernel(t *testing.T) {
 		name = fmt.Sprint("d", trees)
 		require.NoError(t, os.Mkdir(name, 0o755))
 		require.NoError(t, os.WriteFile(name+"/precious", nil, 0o644))
-		s.run(exitOK, "mv "+name+" "+name+".bak")
-		s.run(exitOK, "mkdir "+name)
+		s.run(cli.ExitOK, "mv "+name+" "+name+".bak")
+		s.run(cli.ExitOK, "mkdir "+name)
 		return name, "/home/" + name + ".bak"
 	}
 	name, old := replaced()
-	s.run(exitOK, "get -r --delete /upload/. "+name)
-	s.run(exitOK, "stat "+old+"/precious /home/"+name+"/other")
+	s.run(cli.ExitOK, "get -r --delete /upload/. "+name)
+	s.run(cli.ExitOK, "stat "+old+"/precious /home/"+name+"/other")
 
 	for _, line := range []string{"get -r --delete /@/@ .", "get -r /@/. ."} { // the name is below the argument
 		name, old = replaced()
-		s.run(exitOK, "put -r "+localTree(t, name+"/other")+" /"+name)
-		s.run(exitOK, strings.ReplaceAll(line, "@", name))
-		s.run(exitOK, "stat "+old+"/precious /home/"+name+"/other")
+		s.run(cli.ExitOK, "put -r "+localTree(t, name+"/other")+" /"+name)
+		s.run(cli.ExitOK, strings.ReplaceAll(line, "@", name))
+		s.run(cli.ExitOK, "stat "+old+"/precious /home/"+name+"/other")
 	}
 
 	removed, err := os.Open(t.TempDir()) // the text of its link in /proc leads nowhere
 	require.NoError(t, err)
 	defer removed.Close()
 	require.NoError(t, os.Remove(removed.Name()))
-	s.run(exitOK, fmt.Sprintf("put -r /proc/self/fd/%d/. /upload", removed.Fd()))
+	s.run(cli.ExitOK, fmt.Sprintf("put -r /proc/self/fd/%d/. /upload", removed.Fd()))
 
 	name, _ = replaced()
-	s.run(exitOK, "put -r "+name+" /copy")
-	s.run(exitNotFound, "stat /copy/precious")
+	s.run(cli.ExitOK, "put -r "+name+" /copy")
+	s.run(cli.ExitNotFound, "stat /copy/precious")
 
 	name, old = replaced()
-	s.run(exitOK, "policy set "+name+" files=changeable")
+	s.run(cli.ExitOK, "policy set "+name+" files=changeable")
 	if s.attr(old).Policies.GetFiles() != nil || s.attr("/home/"+name).Policies.GetFiles() == nil {
 		t.Error("policy set has changed the renamed directory")
 	}
 
 	name, old = replaced()
-	s.run(exitOK, "rm "+old+"/precious")
-	s.run(exitFailure, "undelete "+name+"/precious", "it is there under another name")
-	s.run(exitNotFound, "stat "+old+"/precious")
+	s.run(cli.ExitOK, "rm "+old+"/precious")
+	s.run(cli.ExitFailure, "undelete "+name+"/precious", "it is there under another name")
+	s.run(cli.ExitNotFound, "stat "+old+"/precious")
 }

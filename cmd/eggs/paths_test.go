@@ -6,6 +6,8 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
@@ -18,8 +20,8 @@ func releases(t *testing.T) *client.Client {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	require.NoError(t, makeDir(eggsfs.New(c), "/releases/5", true))
 	above, _ := c.Walk(t.Context(), "/releases")
-	write(t, c, above.ID, "notes", "right")
-	write(t, c, eggs.Root, "notes", "wrong")
+	clitest.Write(t, c, above.ID, "notes", "right")
+	clitest.Write(t, c, eggs.Root, "notes", "wrong")
 	for name, to := range map[string]string{"current": "releases/5", "releases/5/notes": "../notes", "loop": "loop"} {
 		require.NoError(t, eggsfs.New(c).Symlink(to, name))
 	}
@@ -100,7 +102,7 @@ func TestNamesThroughSymlinks(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if err := remove(eggsfs.New(c), "/releases/5/a/..", true); exitCode(err) != exitUsage {
+	if err := remove(eggsfs.New(c), "/releases/5/a/..", true); cli.ExitCode(err) != cli.ExitUsage {
 		t.Errorf("eggs rm -r of a path that ends with ..: %v", err)
 	}
 	if err := remove(eggsfs.New(c), "/current/a/", true); err != nil {

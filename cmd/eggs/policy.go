@@ -9,6 +9,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -18,24 +19,26 @@ import (
 	"eggsfs/wire"
 )
 
-func policyCommand(o *options) *cobra.Command {
+func policyCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{Use: "policy", Short: "show or set the policies of a directory or a linked file"}
-	cmd.AddCommand(o.throughMount(policyGetCommand(o), o.onMounts(o.policyOnMount)),
-		o.throughMount(o.withYesFlag(policySetCommand(o)), o.setPolicyOnMount, "all"))
+	get := func(ctx context.Context, a []string) error { return policyOnMount(ctx, o, a) }
+	set := func(cmd *cobra.Command, a []string) error { return setPolicyOnMount(o, cmd, a) }
+	cmd.AddCommand(o.ThroughMount(policyGetCommand(o), o.OnMounts(get)),
+		o.ThroughMount(o.WithYesFlag(policySetCommand(o)), set, "all"))
 	return cmd
 }
 
-func policyGetCommand(o *options) *cobra.Command {
+func policyGetCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use: "get DIR|FILE", Short: "show the effective policies of a directory, or of a file with hard links",
-		Args: args(cobra.ExactArgs(1)),
+		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: withDir(o, func(ctx context.Context, c *client.Client, dir client.Attr, a []string) error {
 			p, err := c.Policies(ctx, dir.ID)
 			if err != nil {
 				return err
 			}
 			if dir.ID.IsAnchor() { // its quotas and budgets are above several paths
-				return o.showPolicies(p, nil, nil, nil)
+				return showPolicies(o, p, nil, nil, nil)
 			}
 			quotas, err := quotasOf(ctx, c, a[0], dir.ID)
 			if err != nil {
@@ -45,19 +48,19 @@ func policyGetCommand(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return o.showPolicies(p, dir.Policies, quotas, budgets)
+			return showPolicies(o, p, dir.Policies, quotas, budgets)
 		}),
 	}
 }
 
 // showPolicies prints the effective policies, and of the directory's own tags the one that is not inherited.
-func (o *options) showPolicies(p eggs.Policies, own *wire.Policies, quotas []quotaLine, budgets []budgetLine) error {
+func showPolicies(o *cli.Options, p eggs.Policies, own *wire.Policies, quotas []quotaLine, budgets []budgetLine) error {
 	shards := ""
 	if own.GetShards().GetPerSubdirectory() {
 		shards = policytags.PerSubdirectory
 	}
-	if o.json() {
-		return printJSON(struct {
+	if o.JSON() {
+		return cli.PrintJSON(struct {
 			eggs.Policies
 			Quotas  []quotaLine
 			Budgets []budgetLine `json:",omitempty"`
@@ -123,13 +126,13 @@ directories, until only one name is left.
 
 Without a key, the owner of a directory on a mount can set files=changeable, write-once or inherit.
 
-` + exitCodes
+` + cli.ExitCodes
 
-func policySetCommand(o *options) *cobra.Command {
+func policySetCommand(o *cli.Options) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use: "set DIR|FILE TAG=VALUE…", Short: "set the own policies of a directory, or of a file with several names",
-		Args: args(cobra.MinimumNArgs(2)),
+		Args: cli.Args(cobra.MinimumNArgs(2)),
 		Long: policySetHelp,
 		Example: `  eggs policy set /scratch snapshot=1h
   eggs policy set /projects snapshot=6mo
@@ -139,28 +142,28 @@ func policySetCommand(o *options) *cobra.Command {
 		RunE: func(cmd *cobra.Command, a []string) error {
 			policies, clear, limit, err := policytags.Parse(a[1:])
 			if err != nil {
-				return usageError{err}
+				return cli.Usage(err)
 			}
 			return withDir(o, func(ctx context.Context, c *client.Client, dir client.Attr, _ []string) error {
-				if err := o.checkSpans(c, policies.Span); err != nil {
+				if err := checkSpans(o, c, policies.Span); err != nil {
 					return err
 				}
-				if o.warnOfTimeLikeBudget(a[1:], policies) {
-					if err := o.checkErasingBudget(a[0], &dir, policies); err != nil {
+				if warnOfTimeLikeBudget(o, a[1:], policies) {
+					if err := checkErasingBudget(o, a[0], &dir, policies); err != nil {
 						return err
 					}
 				}
 				policies.Quota = limit.Over(dir.Policies.GetQuota())
-				err := o.setPolicy(ctx, c, a[0], &dir, policies, clear)
+				err := setPolicy(ctx, o, c, a[0], &dir, policies, clear)
 				if err == nil && policies.Span != nil && dir.Usage.Files > 0 {
-					o.say("note: existing files keep their layout; 'eggs rewrite' applies the policy to them")
+					o.Say("note: existing files keep their layout; 'eggs rewrite' applies the policy to them")
 				}
 				tags := changedTags(policies, clear)
 				if err == nil && tags != 0 && !dir.ID.IsAnchor() && dir.Usage != (eggs.Usage{}) {
-					o.noteLeftOut(ctx, c, dir.ID, a[0], tags, all)
+					noteLeftOut(ctx, o, c, dir.ID, a[0], tags, all)
 				}
 				if dir.ID.IsAnchor() || dir.Volume != 0 || policies.Stored != nil || policies.History != nil {
-					return errorAt(a[0], err)
+					return cli.ErrorAt(a[0], err)
 				}
 				return err
 			})(cmd, a)
@@ -171,8 +174,9 @@ func policySetCommand(o *options) *cobra.Command {
 }
 
 // setPolicy is client.SetPolicy that says what becomes of the protection of the directory at p.
-func (o *options) setPolicy(
-	ctx context.Context, c *client.Client, p string, dir *client.Attr, tags *wire.Policies, clear uint32,
+func setPolicy(
+	ctx context.Context, o *cli.Options, c *client.Client, p string, dir *client.Attr, tags *wire.Policies,
+	clear uint32,
 ) error {
 	was, err := c.Policies(ctx, dir.ID)
 	if err != nil {
@@ -187,66 +191,66 @@ func (o *options) setPolicy(
 	if budget != 0 && !hasNoVersions(ctx, c, dir) {
 		losses = append(losses, budgetLosses(p, oldBudget, budget, dir.Retained)...)
 	}
-	err = o.unprotect(ctx, losses, func() error { return c.SetPolicy(ctx, dir.ID, tags, clear) })
+	err = o.Unprotect(ctx, losses, func() error { return c.SetPolicy(ctx, dir.ID, tags, clear) })
 	if err == nil {
-		o.warnOfExcess(p, dir, tags)
+		warnOfExcess(o, p, dir, tags)
 	}
 	setsRetention := changedTags(tags, clear)&client.TagSnapshot != 0
 	if err == nil && setsRetention && retentionLosses(p, was.Snapshot, is.Snapshot) == nil {
-		o.say("%s", retentionChange(p, was.Snapshot, is.Snapshot))
+		o.Say("%s", retentionChange(p, was.Snapshot, is.Snapshot))
 	}
 	if err == nil && setsRetention && !dir.ID.IsAnchor() { // an anchor's budgets are above several paths
-		o.warnOfBudgets(ctx, c, p, dir.ID, is.Snapshot)
+		warnOfBudgets(ctx, o, c, p, dir.ID, is.Snapshot)
 	}
 	return err
 }
 
 // warnOfExcess says if a directory already exceeds a limit or a budget that it has just got.
-func (o *options) warnOfExcess(p string, dir *client.Attr, tags *wire.Policies) {
+func warnOfExcess(o *cli.Options, p string, dir *client.Attr, tags *wire.Policies) {
 	stored := dir.Usage.Bytes + dir.Retained
 	if dir.IsVolume() {
 		stored = dir.Stored
 	}
 	if limit := int64(tags.GetStored().GetMaxBytes()); limit != 0 && stored > limit {
-		o.warn("%s: the limit stored=%s is already exceeded, with %s. Writes fail until old versions expire; "+
+		o.Warn("%s: the limit stored=%s is already exceeded, with %s. Writes fail until old versions expire; "+
 			"history=SIZE erases them instead",
-			quoted(p), humanize.IBytes(uint64(limit)), humanize.IBytes(uint64(stored)))
+			cli.Quoted(p), humanize.IBytes(uint64(limit)), humanize.IBytes(uint64(stored)))
 	}
 	budget, was := int64(tags.GetHistory().GetMaxBytes()), int64(dir.Policies.GetHistory().GetMaxBytes())
 	if budget != 0 && dir.Retained > budget && !lowersBudget(was, budget) { // otherwise budgetLosses has said it
-		o.warn("%s", budgetExcess(p, dir.Retained))
+		o.Warn("%s", budgetExcess(p, dir.Retained))
 	}
 }
 
 // checkSpans refuses a span policy that the disks cannot store, and warns of one that does not survive a failure.
-func (o *options) checkSpans(c *client.Client, p *wire.SpanPolicy) error {
+func checkSpans(o *cli.Options, c *client.Client, p *wire.SpanPolicy) error {
 	if err := policytags.CheckDisks(p, c.Routes().Disks); err != nil {
-		return usageError{err}
+		return cli.Usage(err)
 	}
 	if text := lossWarning(p, c.Routes().Disks); text != "" {
-		o.say("%s", text)
+		o.Say("%s", text)
 	}
 	return nil
 }
 
-// withDir is withClient for a command whose first argument is a directory. For a file with hard links it passes the
+// withDir is cli.WithClient for a command whose first argument is a directory. For a file with hard links it passes the
 // anchor, which stands for it in policies.
-func withDir(o *options, run func(ctx context.Context, c *client.Client, dir client.Attr, a []string) error) func(
+func withDir(o *cli.Options, run func(ctx context.Context, c *client.Client, dir client.Attr, a []string) error) func(
 	*cobra.Command, []string,
 ) error {
 	return func(cmd *cobra.Command, a []string) error {
 		if _, err := fspath.Clean(a[0]); err != nil {
 			return err
 		}
-		return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+		return cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			dir, err := fspath.Attr(eggsfs.New(c).WithContext(ctx), a[0])
 			switch {
 			case err != nil || dir.ID.IsDir():
 			case dir.Anchor != 0:
 				dir, err = c.Stat(ctx, dir.Anchor)
-				err = errorAt(a[0], err)
+				err = cli.ErrorAt(a[0], err)
 			default:
-				err = withAdvice(errorAt(a[0], eggs.NotDir),
+				err = cli.WithAdvice(cli.ErrorAt(a[0], eggs.NotDir),
 					"a file without hard links has the policies of its directory")
 			}
 			if err != nil {
@@ -271,7 +275,7 @@ func lossWarning(p *wire.SpanPolicy, disks []*wire.RouteDisk) string {
 }
 
 func printPolicies(p eggs.Policies, shards string, quotas []quotaLine, budgets []budgetLine) error {
-	w := newTable(stdout, "")
+	w := cli.NewTable(cli.Stdout, "")
 	if p.Snapshot == retention.UntilDeleted {
 		fmt.Fprintln(w, "snapshot\tkeep until an S3 client or a lifecycle rule deletes the version")
 	} else {

@@ -7,6 +7,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/policytags"
 	"eggsfs/internal/model/retention"
@@ -15,43 +16,44 @@ import (
 
 // warnOfTimeLikeBudget warns if the budget among the tags looks like a time, and reports whether it does. policies are
 // the parsed tags.
-func (o *options) warnOfTimeLikeBudget(tags []string, policies *wire.Policies) bool {
+func warnOfTimeLikeBudget(o *cli.Options, tags []string, policies *wire.Policies) bool {
 	value := policytags.TimeLikeBudget(tags)
 	if value == "" {
 		return false
 	}
-	o.warn("history=%s looks like a time, but means a size of %s. For a time, set snapshot=30d or snapshot=6mo",
+	o.Warn("history=%s looks like a time, but means a size of %s. For a time, set snapshot=30d or snapshot=6mo",
 		value, humanize.Bytes(policies.History.MaxBytes))
 	return true
 }
 
 // checkErasingBudget refuses a budget that would erase old versions of the directory at p at once, unless the user will
 // be asked or has given --yes. It is for a budget that is probably a mistake.
-func (o *options) checkErasingBudget(p string, dir *client.Attr, policies *wire.Policies) error {
+func checkErasingBudget(o *cli.Options, p string, dir *client.Attr, policies *wire.Policies) error {
 	budget, was := int64(policies.History.MaxBytes), int64(dir.Policies.GetHistory().GetMaxBytes())
 	erases := lowersBudget(was, budget) && dir.Retained > budget
-	if !erases || o.yes || o.asks() {
+	if !erases || o.Yes || o.Asks() {
 		return nil
 	}
-	return usageError{fmt.Errorf("policy set %s: this budget would erase from its %s of old versions at once; "+
-		"nothing was changed. Give --yes if you mean that", quoted(p), humanize.IBytes(uint64(dir.Retained)))}
+	return cli.Usage(fmt.Errorf("policy set %s: this budget would erase from its %s of old versions at once; "+
+		"nothing was changed. Give --yes if you mean that", cli.Quoted(p), humanize.IBytes(uint64(dir.Retained))))
 }
 
 // warnOfBudgets names each budget that can shorten the retention which the directory at p has just got.
-func (o *options) warnOfBudgets(
-	ctx context.Context, c *client.Client, p string, dir eggs.InodeID, is eggs.SnapshotPolicy,
+func warnOfBudgets(
+	ctx context.Context, o *cli.Options, c *client.Client, p string, dir eggs.InodeID, is eggs.SnapshotPolicy,
 ) {
 	if !retention.BudgetCanShorten(is) {
 		return
 	}
 	budgets, err := budgetsOf(ctx, c, p, dir)
 	if err != nil {
-		o.warn("%s: the retention is set, but the budgets that can shorten it could not be read: %v", quoted(p), err)
+		o.Warn("%s: the retention is set, but the budgets that can shorten it could not be read: %v", cli.Quoted(p),
+			err)
 	}
 	for _, b := range budgets {
 		if b.MaxBytes != 0 {
-			o.warn("%s: the budget of %s for the old versions below %s can shorten this retention",
-				quoted(p), humanize.IBytes(uint64(b.MaxBytes)), quoted(b.Path))
+			o.Warn("%s: the budget of %s for the old versions below %s can shorten this retention",
+				cli.Quoted(p), humanize.IBytes(uint64(b.MaxBytes)), cli.Quoted(b.Path))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/treewalk"
@@ -59,8 +60,8 @@ func differingTags(a, b eggs.Policies, tags uint32) (names []string) {
 
 // noteLeftOut names the files with hard links below a directory that do not follow its changed tags. The policy is set
 // by now, so a failure is only noted.
-func (o *options) noteLeftOut(
-	ctx context.Context, c *client.Client, dir eggs.InodeID, path string, tags uint32, all bool,
+func noteLeftOut(
+	ctx context.Context, o *cli.Options, c *client.Client, dir eggs.InodeID, path string, tags uint32, all bool,
 ) {
 	if !all {
 		var cancel context.CancelFunc
@@ -86,25 +87,25 @@ func (o *options) noteLeftOut(
 		}
 		found++
 		if all || found <= maxLeftOut {
-			o.say("note: %s has hard links, and keeps another value of %s",
+			o.Say("note: %s has hard links, and keeps another value of %s",
 				display.Quote(e.Path), strings.Join(differ, ", "))
 		}
 		return nil
 	}}.Below(ctx, dir, path)
 	if found > maxLeftOut && !all {
-		o.say("note: so do %d more names; --all lists them", found-maxLeftOut)
+		o.Say("note: so do %d more names; --all lists them", found-maxLeftOut)
 	}
 	if found > 0 {
-		o.say("a file with several names also follows its own tags and its other directories; " +
+		o.Say("a file with several names also follows its own tags and its other directories; " +
 			"'eggs policy set FILE' changes its tags")
 	}
 	const unsure = "note: files that also have a name elsewhere may keep other policies"
 	switch {
 	case err == nil:
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		o.say("%s; --all searches the whole tree for them", unsure)
+		o.Say("%s; --all searches the whole tree for them", unsure)
 	default:
-		o.say("%s; the search for them failed: %v", unsure, err)
+		o.Say("%s; the search for them failed: %v", unsure, err)
 	}
 }
 

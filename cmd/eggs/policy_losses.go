@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/model/retention"
@@ -18,11 +19,11 @@ func policyLosses(p string, was, is eggs.Policies) []string {
 	losses := retentionLosses(p, was.Snapshot, is.Snapshot)
 	if weaker := weakerSpans(was.Span, is.Span); len(weaker) > 0 {
 		losses = append(losses, fmt.Sprintf("%s: new files get less redundancy, in data+parity blocks: %s",
-			quoted(p), strings.Join(weaker, "; ")))
+			cli.Quoted(p), strings.Join(weaker, "; ")))
 	}
 	if is.Versions.Deletable && !was.Versions.Deletable {
-		losses = append(losses, quoted(p)+": S3 clients can delete old versions, bypass object locks in governance "+
-			"mode, and release legal holds")
+		losses = append(losses, cli.Quoted(p)+": S3 clients can delete old versions, bypass object locks in "+
+			"governance mode, and release legal holds")
 	}
 	return losses
 }
@@ -36,7 +37,7 @@ func retentionLosses(p string, was, is eggs.SnapshotPolicy) []string {
 			"beyond that, except those in named snapshots or with object locks"}
 	case is == retention.UntilDeleted && was != is && beyondFirstDay:
 		return []string{fmt.Sprintf("%s. Clients can delete an old version after %s", retentionChange(p, was, is),
-			durationInWords(retention.DeletableAfter))}
+			cli.DurationInWords(retention.DeletableAfter))}
 	}
 	return nil
 }
@@ -51,7 +52,7 @@ func budgetLosses(p string, was, is, retained int64) []string {
 		before = humanize.IBytes(uint64(was))
 	}
 	losses := []string{fmt.Sprintf("%s: the budget for old versions becomes %s, was %s. Above it, deleted and "+
-		"replaced files are erased before their retention ends", quoted(p), humanize.IBytes(uint64(is)), before)}
+		"replaced files are erased before their retention ends", cli.Quoted(p), humanize.IBytes(uint64(is)), before)}
 	if retained > is {
 		losses = append(losses, budgetExcess(p, retained))
 	}
@@ -63,14 +64,15 @@ func lowersBudget(was, is int64) bool { return is != 0 && (was == 0 || is < was)
 
 func budgetExcess(p string, retained int64) string {
 	return fmt.Sprintf("%s: the budget is already exceeded, with %s. The next collection erases old versions, except "+
-		"those in named snapshots or with object locks", quoted(p), humanize.IBytes(uint64(retained)))
+		"those in named snapshots or with object locks", cli.Quoted(p), humanize.IBytes(uint64(retained)))
 }
 
 func retentionChange(p string, was, is eggs.SnapshotPolicy) string {
 	if was == is {
-		return fmt.Sprintf("%s: the retention stays %s", quoted(p), retentionInWords(is))
+		return fmt.Sprintf("%s: the retention stays %s", cli.Quoted(p), retentionInWords(is))
 	}
-	return fmt.Sprintf("%s: the retention becomes %s, was %s", quoted(p), retentionInWords(is), retentionInWords(was))
+	return fmt.Sprintf("%s: the retention becomes %s, was %s", cli.Quoted(p), retentionInWords(is),
+		retentionInWords(was))
 }
 
 func retentionInWords(p eggs.SnapshotPolicy) string {
@@ -78,9 +80,9 @@ func retentionInWords(p eggs.SnapshotPolicy) string {
 	case p == retention.UntilDeleted:
 		return retention.UntilDeletedName
 	case p.KeepVersions > 0:
-		return durationInWords(p.KeepFor) + " and at least " + display.Count(int64(p.KeepVersions), "version")
+		return cli.DurationInWords(p.KeepFor) + " and at least " + display.Count(int64(p.KeepVersions), "version")
 	}
-	return durationInWords(p.KeepFor)
+	return cli.DurationInWords(p.KeepFor)
 }
 
 // weakerSpans describes each range of file sizes that gets a weaker layout.

@@ -14,16 +14,17 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
 )
 
-func putCommand(o *options) *cobra.Command {
+func putCommand(o *cli.Options) *cobra.Command {
 	var exclusive bool
 	var flags copyFlags
 	cmd := &cobra.Command{
-		Use: "put LOCAL…|- PATH", Short: "copy local files into the file system", Args: args(cobra.MinimumNArgs(2)),
+		Use: "put LOCAL…|- PATH", Short: "copy local files into the file system", Args: cli.Args(cobra.MinimumNArgs(2)),
 		Long: `put copies LOCAL (or standard input, "-") to PATH, or into it if PATH is a directory. Each
 file appears atomically; a file that it replaces becomes an old version.
 
@@ -36,7 +37,7 @@ The name .snapshot is reserved: such an entry is reported and left out.
 As with cp(1), "put -r DIR PATH" creates PATH if it does not exist, and PATH/DIR if it does.
 To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH itself.
 
-` + copyHelp + "\n\n" + exitCodes,
+` + copyHelp + "\n\n" + cli.ExitCodes,
 		Example: `  eggs put -r photos /home/ann           creates or updates /home/ann/photos
   eggs put -r photos/. /home/ann/old
   eggs put -r --preserve --delete --verify /srv/lab/. /lab
@@ -47,8 +48,8 @@ To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH
 				if err := checkSources(a[:last], flags); err != nil {
 					return err
 				}
-				return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-					return o.putAll(ctx, c, a[:last], a[last], exclusive, flags)
+				return cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+					return putAll(ctx, o, c, a[:last], a[last], exclusive, flags)
 				})(cmd, a)
 			}
 			in, size, mode, err := openLocal(cmd.Context(), a[0])
@@ -56,14 +57,14 @@ To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH
 				return err
 			}
 			defer in.Close()
-			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+			return cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 				fsys := eggsfs.New(c).WithContext(ctx)
 				name, err := fspath.Destination(fsys, a[1], filepath.Base(a[0]))
 				if err != nil {
 					return err
 				}
 				if a[0] == "-" && path.Base(name) != path.Base(a[1]) {
-					return withAdvice(errorAt(a[1], eggs.IsDir), "standard input needs the name of a file")
+					return cli.WithAdvice(cli.ErrorAt(a[1], eggs.IsDir), "standard input needs the name of a file")
 				}
 				dir, err := fspath.Attr(fsys, path.Dir("/"+name))
 				if err != nil {
@@ -75,9 +76,9 @@ To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH
 					Unregistered: transfer.IsSmall(size),
 				})
 				if err == nil {
-					err = o.put(ctx, w, in, path.Base(name), size)
+					err = putFile(ctx, o, w, in, path.Base(name), size)
 				}
-				return errorAt(a[1], err)
+				return cli.ErrorAt(a[1], err)
 			})(cmd, a)
 		},
 	}
@@ -92,14 +93,14 @@ func checkSources(sources []string, f copyFlags) error {
 	for _, from := range sources {
 		switch st, err := os.Stat(from); {
 		case from == "-" && single:
-			return usageError{fmt.Errorf("put: %s needs a file, not standard input", f.words()[0])}
+			return cli.Usage(fmt.Errorf("put: %s needs a file, not standard input", f.words()[0]))
 		case from == "-":
-			return usageError{errors.New("put: standard input can only be copied alone, without -r")}
+			return cli.Usage(errors.New("put: standard input can only be copied alone, without -r"))
 		case err != nil: // the copy reports it
 		case st.IsDir() && !f.recursive:
 			return transfer.NeedsRecursive(from)
 		case single && !f.preserve && !st.Mode().IsRegular():
-			return fmt.Errorf("%s: not a regular file, so --verify cannot read it again", quoted(from))
+			return fmt.Errorf("%s: not a regular file, so --verify cannot read it again", cli.Quoted(from))
 		}
 	}
 	return nil
@@ -110,7 +111,7 @@ func openLocal(ctx context.Context, name string) (f *os.File, size int64, mode u
 	if name == "-" {
 		return os.Stdin, -1, 0o644, nil
 	}
-	f, err = orInterrupted(ctx, func() (*os.File, error) { return os.Open(name) }) // a pipe waits for its writer
+	f, err = cli.OrInterrupted(ctx, func() (*os.File, error) { return os.Open(name) }) // a pipe waits for its writer
 	if err != nil {
 		return nil, 0, 0, err
 	}
@@ -124,17 +125,17 @@ func openLocal(ctx context.Context, name string) (f *os.File, size int64, mode u
 	case st.IsDir():
 		err = transfer.NeedsRecursive(name)
 	default:
-		err = fmt.Errorf("%s: not a regular file", quoted(name))
+		err = fmt.Errorf("%s: not a regular file", cli.Quoted(name))
 	}
 	f.Close()
 	return nil, 0, 0, err
 }
 
-// put copies in to a new file, and closes that.
-func (o *options) put(ctx context.Context, w client.Writer, in io.Reader, name string, size int64) error {
+// putFile copies in to a new file, and closes that.
+func putFile(ctx context.Context, o *cli.Options, w client.Writer, in io.Reader, name string, size int64) error {
 	defer w.Abort()
-	p := o.progress(name, size)
-	defer p.stop()
+	p := o.Progress(name, size)
+	defer p.Stop()
 	_, err := io.CopyBuffer(io.MultiWriter(w, p), &interruptible{ctx, in}, make([]byte, copyBuffer))
 	if err != nil {
 		return err
@@ -153,26 +154,5 @@ func (r *interruptible) Read(p []byte) (int, error) {
 	if err := r.ctx.Err(); err != nil {
 		return 0, err
 	}
-	return orInterrupted(r.ctx, func() (int, error) { return r.Reader.Read(p) })
-}
-
-// orInterrupted returns what do returns, or the context's error as soon as the context ends. It is for reads of a pipe,
-// which can't be canceled. The command ends then, so it does not matter that do goes on.
-func orInterrupted[T any](ctx context.Context, do func() (T, error)) (T, error) {
-	type result struct {
-		v   T
-		err error
-	}
-	done := make(chan result, 1)
-	go func() {
-		v, err := do()
-		done <- result{v, err}
-	}()
-	select {
-	case r := <-done:
-		return r.v, r.err
-	case <-ctx.Done():
-		var none T
-		return none, ctx.Err()
-	}
+	return cli.OrInterrupted(r.ctx, func() (int, error) { return r.Reader.Read(p) })
 }

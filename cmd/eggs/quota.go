@@ -10,17 +10,18 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 )
 
 // quotaLine is a quota that applies to a directory, and what is used of it.
 type quotaLine struct {
-	pathField           // of the directory that the quota was set for
-	MaxBytes  int64     `json:"max_bytes,omitempty"`
-	MaxFiles  int64     `json:"max_files,omitempty"`
-	Used      usageLine `json:"used"`
-	MaxStored int64     `json:"max_stored_bytes,omitempty"`
-	Stored    int64     `json:"stored_bytes,omitempty"`
+	cli.PathField           // of the directory that the quota was set for
+	MaxBytes      int64     `json:"max_bytes,omitempty"`
+	MaxFiles      int64     `json:"max_files,omitempty"`
+	Used          usageLine `json:"used"`
+	MaxStored     int64     `json:"max_stored_bytes,omitempty"`
+	Stored        int64     `json:"stored_bytes,omitempty"`
 }
 
 func (q quotaLine) String() string {
@@ -40,7 +41,7 @@ func (q quotaLine) String() string {
 			text = stored
 		}
 	}
-	return text + " below " + quoted(q.Path)
+	return text + " below " + cli.Quoted(q.Path)
 }
 
 // quotasOf lists the quotas that apply to a directory.
@@ -66,12 +67,12 @@ func pathsAbove(ctx context.Context, c *client.Client, p string) func(eggs.Inode
 	}
 }
 
-// quotaLines converts quotas. pathOf returns "" for a directory whose path is not known.
+// quotaLines converts quotas. cli.PathOf returns "" for a directory whose path is not known.
 func quotaLines(all []client.Quota, pathOf func(eggs.InodeID) string) (lines []quotaLine) {
 	for _, q := range all {
 		at := cmp.Or(pathOf(q.Dir), "directory "+q.Dir.String())
 		lines = append(lines, quotaLine{
-			fieldOf(at), q.MaxBytes, q.MaxFiles,
+			cli.FieldOf(at), q.MaxBytes, q.MaxFiles,
 			usageLine{q.Used.Bytes, q.Used.Files, q.Used.Directories},
 			q.MaxStored, q.Stored,
 		})

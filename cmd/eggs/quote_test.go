@@ -2,12 +2,11 @@ package main
 
 import (
 	"encoding/json"
-	"os/exec"
 	"testing"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
-	"eggsfs/internal/display"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
@@ -18,7 +17,7 @@ func TestPathsInJSON(t *testing.T) {
 	const dir, file = "/\xe9t\xe9", "/\xe9t\xe9/\xe0"
 	a, err := c.Mkdir(t.Context(), eggs.Root, dir[1:], client.CreateOptions{Mode: 0o755})
 	require.NoError(t, err)
-	write(t, c, a.ID, "\xe0", "x")
+	clitest.Write(t, c, a.ID, "\xe0", "x")
 	versions, err := versionsAt(t.Context(), c, file)
 	require.NoError(t, err)
 	used, err := du(t.Context(), c, dir, &a, 0, nil)
@@ -31,37 +30,6 @@ func TestPathsInJSON(t *testing.T) {
 		}
 		if err := json.Unmarshal(text, &got); err != nil || len(got) != 1 || string(got[0].Exact) != want {
 			t.Errorf("%s has not %q: %v", text, want, err)
-		}
-	}
-}
-
-// TestCount: the first look at a new cluster is at one node and one directory.
-func TestCount(t *testing.T) {
-	for want, got := range map[string]string{
-		"1 node": display.Count(1, "node"), "0 nodes": display.Count(0, "node"), "1 directory": display.Count(uint64(1), "directory"),
-		"1,204 directories": display.Count(uint64(1204), "directory"),
-	} {
-		if got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
-}
-
-// TestQuoted: no name does anything to a terminal, and the quoted form can be given to a shell. Plain names stay plain.
-func TestQuoted(t *testing.T) {
-	for name, want := range map[string]string{
-		"report.pdf": "report.pdf", "two words": "two words", "it's": "it's", `a\b`: `a\b`, "über 日本": "über 日本",
-		"a\nb": `$'a\nb'`, "\x1b[31mred": `$'\033[31mred'`, "it's\r": `$'it\'s\015'`, "\xff": `$'\377'`,
-		"\\\t": `$'\\\t'`, "gpj.\u202etxt": `$'gpj.\342\200\256txt'`, "\x011": `$'\0011'`, "\ufffd\n": "$'\ufffd\\n'",
-	} {
-		got := quoted(name)
-		if got != want {
-			t.Errorf("%q is shown as %s, want %s", name, got, want)
-		}
-		if bash, err := exec.LookPath("bash"); err == nil && got != name {
-			if out, err := exec.Command(bash, "-c", "printf %s "+got).Output(); err != nil || string(out) != name {
-				t.Errorf("a shell takes %s for %q, %v", got, out, err)
-			}
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"eggsfs"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -33,25 +34,25 @@ func TestReservedName(t *testing.T) {
 		code    int
 		refused string
 	}{
-		{"mkdir /d/.snapshot", exitFailure, "/d/.snapshot"},
-		{"mkdir -p /d/.snapshot/x", exitFailure, "/d/.snapshot"},
-		{"put src/f /d/.snapshot", exitFailure, "/d/.snapshot"},
-		{"put src/sub/.snapshot /d", exitFailure, "/d/.snapshot"},
-		{"cp /s3/f /d/.snapshot", exitFailure, "/d/.snapshot"},
-		{"mv /s3/.snapshot /d", exitFailure, "/d/.snapshot"},
-		{"ln /s3/f /d/.snapshot", exitFailure, "/d/.snapshot"},
-		{"ln -s f /d/.snapshot", exitFailure, "/d/.snapshot"},
-		{"volume make /d/.snapshot", exitFailure, "/d/.snapshot"},
-		{"undelete --as .snapshot /d/gone", exitFailure, "/d/.snapshot"},
-		{"snapshot make /s3 s", exitOK, ""},
-		{"snapshot restore --to /d/.snapshot /s3 s", exitFailure, "/d/.snapshot"},
-		{"put -r src /put", exitPartly, "/put/.snapshot /put/sub/.snapshot"},
-		{"cp -r --preserve /s3 /cp", exitPartly, "/cp/.snapshot /cp/sub/.snapshot"},
-		{"snapshot restore --to /restored /s3 s", exitOK, ""},
-		{"mkdir -p /s3/.snapshot/x", exitOK, ""},
-		{"put -r src/. /s3", exitOK, ""},
-		{"mv /s3/.snapshot /s3/renamed", exitOK, ""},
-		{"rm -r /s3", exitOK, ""},
+		{"mkdir /d/.snapshot", cli.ExitFailure, "/d/.snapshot"},
+		{"mkdir -p /d/.snapshot/x", cli.ExitFailure, "/d/.snapshot"},
+		{"put src/f /d/.snapshot", cli.ExitFailure, "/d/.snapshot"},
+		{"put src/sub/.snapshot /d", cli.ExitFailure, "/d/.snapshot"},
+		{"cp /s3/f /d/.snapshot", cli.ExitFailure, "/d/.snapshot"},
+		{"mv /s3/.snapshot /d", cli.ExitFailure, "/d/.snapshot"},
+		{"ln /s3/f /d/.snapshot", cli.ExitFailure, "/d/.snapshot"},
+		{"ln -s f /d/.snapshot", cli.ExitFailure, "/d/.snapshot"},
+		{"volume make /d/.snapshot", cli.ExitFailure, "/d/.snapshot"},
+		{"undelete --as .snapshot /d/gone", cli.ExitFailure, "/d/.snapshot"},
+		{"snapshot make /s3 s", cli.ExitOK, ""},
+		{"snapshot restore --to /d/.snapshot /s3 s", cli.ExitFailure, "/d/.snapshot"},
+		{"put -r src /put", cli.ExitPartly, "/put/.snapshot /put/sub/.snapshot"},
+		{"cp -r --preserve /s3 /cp", cli.ExitPartly, "/cp/.snapshot /cp/sub/.snapshot"},
+		{"snapshot restore --to /restored /s3 s", cli.ExitOK, ""},
+		{"mkdir -p /s3/.snapshot/x", cli.ExitOK, ""},
+		{"put -r src/. /s3", cli.ExitOK, ""},
+		{"mv /s3/.snapshot /s3/renamed", cli.ExitOK, ""},
+		{"rm -r /s3", cli.ExitOK, ""},
 	} {
 		code, out := runCommand(t, append(strings.Fields(x.line), "--cluster", w.Nodes[0].Addr, "--key-file", key))
 		if code != x.code {

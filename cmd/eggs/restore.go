@@ -15,16 +15,17 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/backup"
 )
 
-func restoreCommand(o *options) *cobra.Command {
+func restoreCommand(o *cli.Options) *cobra.Command {
 	var data string
 	var check, drill bool
 	cmd := &cobra.Command{
 		Use: "restore FILE --data DIR [-- FLAGS]", Short: "restore a cluster from a backup",
-		Args: args(cobra.MinimumNArgs(1)),
+		Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: `restore creates DIR on this machine as the data directory of the first node of a cluster restored from
 the backup in FILE. It refuses while a node listed in the backup responds: replace a single lost node with
 --join instead. FLAGS are eggsnode flags; it warns about those that the data directory does not store. Then run:
@@ -55,14 +56,14 @@ Exit codes: 0 ok, 1 failure (nothing was changed), 2 usage.`,
 			"--key-file /safe/cluster.key",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if check == (data != "") || check && (len(a) > 1 || drill) {
-				return usageError{errors.New("restore: give --data DIR, or --check. It restores a cluster from a " +
-					"backup; for files, use 'eggs undelete' or 'eggs snapshot restore'")}
+				return cli.Usage(errors.New("restore: give --data DIR, or --check. It restores a cluster from a " +
+					"backup; for files, use 'eggs undelete' or 'eggs snapshot restore'"))
 			}
 			if check {
 				return checkBackup(o, a[0])
 			}
 			if !slices.ContainsFunc(a[1:], func(flag string) bool { return strings.HasPrefix(flag, "--key-file") }) {
-				if err := refuseFlags(cmd, `before "--": the node's flags come after it`, "key-file"); err != nil {
+				if err := cli.RefuseFlags(cmd, `before "--": the node's flags come after it`, "key-file"); err != nil {
 					return err
 				}
 			}
@@ -70,8 +71,8 @@ Exit codes: 0 ok, 1 failure (nothing was changed), 2 usage.`,
 			if drill {
 				flags, env = append(flags, "--restore-drill"), environWithoutSettings()
 			}
-			if !o.json() {
-				return runNode(cmd.Context(), stdout, env, flags...)
+			if !o.JSON() {
+				return runNode(cmd.Context(), cli.Stdout, env, flags...)
 			}
 			if err := runNode(cmd.Context(), io.Discard, env, flags...); err != nil {
 				return err
@@ -98,18 +99,18 @@ func verifyBackup(name string) (backup.Header, backup.Totals, error) {
 	return h, t, err
 }
 
-func checkBackup(o *options, name string) error {
+func checkBackup(o *cli.Options, name string) error {
 	h, t, err := verifyBackup(name)
 	if err != nil {
 		return err
 	}
-	if o.json() {
-		return printJSON(struct {
+	if o.JSON() {
+		return cli.PrintJSON(struct {
 			backup.Header
 			backup.Totals
 		}{h, t})
 	}
-	fmt.Fprintf(stdout, "%s is whole: cluster %s as of %s, %s records\n", name, h.Cluster,
+	fmt.Fprintf(cli.Stdout, "%s is whole: cluster %s as of %s, %s records\n", name, h.Cluster,
 		h.Taken.Local().Format(time.DateTime), humanize.Comma(t.Pairs))
 	return nil
 }
@@ -129,7 +130,7 @@ func runNode(ctx context.Context, out io.Writer, env []string, flags ...string) 
 	cmd.Env, cmd.Stdout, cmd.Stderr = env, out, os.Stderr
 	err = cmd.Run()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() > 0 {
-		return codeError{exit.ExitCode()} // it printed the reason
+		return cli.ExitWith(exit.ExitCode()) // it printed the reason
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -26,12 +27,12 @@ const (
 	rewriteFailuresShown = 100
 )
 
-func rewriteCommand(o *options) *cobra.Command {
+func rewriteCommand(o *cli.Options) *cobra.Command {
 	var cfg repair.RewriteConfig
 	var limit int64
 	cmd := &cobra.Command{
 		Use: "rewrite PATH…", Short: "give existing files the redundancy of their policy",
-		Args: args(cobra.MinimumNArgs(1)),
+		Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: `rewrite gives the files at and below each PATH the parity, cell size and storage class that
 the policy of their directory asks for now, be that more redundancy or less. Deleted files and
 old versions that snapshots keep are included. Ids, times and content stay as they are, and
@@ -66,16 +67,16 @@ not rewritten; the others as in 'eggs help'.`,
 					return err
 				}
 			}
-			return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+			return cli.WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 				return rewrite(ctx, o, c, paths, limit, cfg)
 			})(cmd, a)
 		},
 	}
-	addDryRunFlag(cmd.Flags(), &cfg.DryRun, "count what would be rewritten, and change nothing")
+	cli.AddDryRunFlag(cmd.Flags(), &cfg.DryRun, "count what would be rewritten, and change nothing")
 	cmd.Flags().BoolVar(&cfg.WeakenSnapshots, "weaken-snapshots", false,
 		"let the files of named snapshots lose redundancy, too")
-	addRateFlag(cmd, &limit, "write")
-	return o.withYesFlag(cmd)
+	cli.AddRateFlag(cmd, &limit, "write")
+	return o.WithYesFlag(cmd)
 }
 
 // rewriteReport is the result of rewrite in JSON.
@@ -99,13 +100,13 @@ type rewriteChange struct {
 }
 
 type rewriteFailure struct {
-	pathField
+	cli.PathField
 	Snapshot bool   `json:"past"` // a deleted file or an old version
 	Error    string `json:"error"`
 }
 
 func rewrite(
-	ctx context.Context, o *options, c *client.Client, paths []string, limit int64, cfg repair.RewriteConfig,
+	ctx context.Context, o *cli.Options, c *client.Client, paths []string, limit int64, cfg repair.RewriteConfig,
 ) error {
 	if err := checkMajority(ctx, c); err != nil {
 		return err
@@ -123,11 +124,11 @@ func rewrite(
 	cfg.Review = func(planned repair.RewriteStats) error {
 		mu.Lock()
 		defer mu.Unlock()
-		declined = o.unprotect(ctx, rewriteLosses(planned), func() error { return nil })
+		declined = o.Unprotect(ctx, rewriteLosses(planned), func() error { return nil })
 		return declined
 	}
 	r := repair.NewRewriter(repair.NewWorker(c, repair.WorkerConfig{Rate: limit}), cfg)
-	stop := logProgress(ctx, o, func(took time.Duration) string {
+	stop := cli.LogProgress(ctx, o, func(took time.Duration) string {
 		mu.Lock() // no progress is printed into the question
 		defer mu.Unlock()
 		st := r.Stats()
@@ -137,12 +138,12 @@ func rewrite(
 		if dryRun {
 			return rewriteLine(st, dryRun)
 		}
-		return rewriteLine(st, dryRun) + " (" + speed(int64(st.Bytes), took) + ")"
+		return rewriteLine(st, dryRun) + " (" + cli.Speed(int64(st.Bytes), took) + ")"
 	})
 	var failed []error
 	for i, err := range r.RunAll(ctx, paths) {
 		if err != nil && ctx.Err() == nil {
-			failed = append(failed, errorAt(paths[i], err))
+			failed = append(failed, cli.ErrorAt(paths[i], err))
 		}
 	}
 	stop()
@@ -156,14 +157,14 @@ func rewrite(
 	}
 	switch {
 	case ctx.Err() != nil:
-		return plainError{"interrupted; the same command continues", ctx.Err()}
+		return cli.Plain("interrupted; the same command continues", ctx.Err())
 	case st.Failed > 0:
 		failed = append(failed, fmt.Errorf("%d files do not have the layout of their policy", st.Failed))
-		return partlyError{errors.Join(failed...)}
+		return cli.Partly(errors.Join(failed...))
 	case len(failed) > 0 && st.Examined > 0:
-		return partlyError{errors.Join(failed...)}
+		return cli.Partly(errors.Join(failed...))
 	}
-	return allOf(len(paths), failed)
+	return cli.AllOf(len(paths), failed)
 }
 
 // rewriteLosses describes the planned changes that take redundancy from spans.
@@ -183,15 +184,15 @@ func (r *rewriteReport) addFailure(path string, snapshot bool, err error) {
 	if len(r.Failures) == rewriteFailuresShown {
 		return
 	}
-	r.Failures = append(r.Failures, rewriteFailure{fieldOf(path), snapshot, err.Error()})
+	r.Failures = append(r.Failures, rewriteFailure{cli.FieldOf(path), snapshot, err.Error()})
 	if snapshot {
 		path += " (old version)"
 	}
-	fmt.Fprintln(display.Stderr, "eggs:", userMessage(&eggs.Error{Op: "eggs", Name: path, Err: err}))
+	fmt.Fprintln(display.Stderr, "eggs:", cli.UserMessage(&eggs.Error{Op: "eggs", Name: path, Err: err}))
 }
 
 // print prints the totals on standard output.
-func (r *rewriteReport) print(o *options, st repair.RewriteStats) error {
+func (r *rewriteReport) print(o *cli.Options, st repair.RewriteStats) error {
 	r.Examined, r.Rewritten, r.Failed = st.Examined, st.Rewritten, st.Failed
 	r.Spans, r.Relabeled, r.Bytes = st.Spans, st.Relabeled, st.Bytes
 	for change, n := range st.Changes {
@@ -200,16 +201,16 @@ func (r *rewriteReport) print(o *options, st repair.RewriteStats) error {
 	slices.SortFunc(r.Changes, func(a, b rewriteChange) int {
 		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
 	})
-	if o.json() {
-		return printJSON(r)
+	if o.JSON() {
+		return cli.PrintJSON(r)
 	}
-	if o.quiet || !r.Complete && st.Examined == 0 {
+	if o.Quiet || !r.Complete && st.Examined == 0 {
 		return nil
 	}
 	for _, c := range r.Changes {
-		fmt.Fprintf(stdout, "%s to %s: %d spans\n", c.From, c.To, c.Spans)
+		fmt.Fprintf(cli.Stdout, "%s to %s: %d spans\n", c.From, c.To, c.Spans)
 	}
-	_, err := fmt.Fprintln(stdout, rewriteLine(st, r.DryRun))
+	_, err := fmt.Fprintln(cli.Stdout, rewriteLine(st, r.DryRun))
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 )
@@ -22,18 +23,18 @@ func TestRewriteAndLoss(t *testing.T) {
 		line, want string
 		code       int
 	}{
-		{"rewrite /no", "/no: does not exist", exitNotFound},
-		{"ln -s d /link", "", exitOK},
-		{"rewrite /link", "it is a symlink", exitFailure},
-		{"policy set /d span=64KiB:1+0", "", exitOK},
-		{"rewrite -n /d", "4+2 to 1+0: 1 spans\n1 files examined, 1 to rewrite", exitOK},
-		{"rewrite -o json /d", `"rewritten_files": 1,`, exitOK},
-		{"rewrite /d /no", "1 files examined, 0 rewritten", exitPartly},
-		{"disk retire --lost DISK", "1 file (20 KiB) would be lost", exitFailure},
-		{"disk retire --accept-data-loss DISK", "needs --lost", exitUsage},
-		{"disk retire --lost OTHER", "would be lost: 0 files", exitOK},
-		{"policy set /d span=64KiB:2+1", "", exitOK},
-		{"disk retire --lost --accept-data-loss DISK", "is retired", exitOK},
+		{"rewrite /no", "/no: does not exist", cli.ExitNotFound},
+		{"ln -s d /link", "", cli.ExitOK},
+		{"rewrite /link", "it is a symlink", cli.ExitFailure},
+		{"policy set /d span=64KiB:1+0", "", cli.ExitOK},
+		{"rewrite -n /d", "4+2 to 1+0: 1 spans\n1 files examined, 1 to rewrite", cli.ExitOK},
+		{"rewrite -o json /d", `"rewritten_files": 1,`, cli.ExitOK},
+		{"rewrite /d /no", "1 files examined, 0 rewritten", cli.ExitPartly},
+		{"disk retire --lost DISK", "1 file (20 KiB) would be lost", cli.ExitFailure},
+		{"disk retire --accept-data-loss DISK", "needs --lost", cli.ExitUsage},
+		{"disk retire --lost OTHER", "would be lost: 0 files", cli.ExitOK},
+		{"policy set /d span=64KiB:2+1", "", cli.ExitOK},
+		{"disk retire --lost --accept-data-loss DISK", "is retired", cli.ExitOK},
 	} {
 		args := append(strings.Fields(disks.Replace(x.line)), "--cluster", w.Nodes[0].Addr, "--key-file", key)
 		if code, out := runCommand(t, args); code != x.code || !strings.Contains(out, x.want) {
@@ -42,7 +43,7 @@ func TestRewriteAndLoss(t *testing.T) {
 	}
 	w.Disks()[0].Lose()
 	args := []string{"rewrite", "/", "--cluster", w.Nodes[0].Addr, "--key-file", key}
-	if code, out := runCommand(t, args); code != exitPartly || !strings.Contains(out, "/d/f") {
+	if code, out := runCommand(t, args); code != cli.ExitPartly || !strings.Contains(out, "/d/f") {
 		t.Errorf("rewrite of a lost file: exit code %d; it printed\n%s", code, out)
 	}
 }
@@ -55,10 +56,10 @@ func TestRewriteAsks(t *testing.T) {
 	}
 	memcluster.Put(t, c, eggs.Root, "f", 20_000)
 	s := commandScript{t, c, []string{"--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)}}
-	s.run(exitOK, "policy set / span=64KiB:1+0")
+	s.run(cli.ExitOK, "policy set / span=64KiB:1+0")
 	const loss = "less redundancy for 1 span, in data+parity blocks: 1+0, was 4+2"
-	if code, shown := s.typed("rewrite /", "n\n"); code != exitFailure || !strings.Contains(shown, loss) {
+	if code, shown := s.typed("rewrite /", "n\n"); code != cli.ExitFailure || !strings.Contains(shown, loss) {
 		t.Errorf("exit code %d; it printed\n%s", code, shown)
 	}
-	s.run(exitOK, "rewrite /", loss, "1 rewritten")
+	s.run(cli.ExitOK, "rewrite /", loss, "1 rewritten")
 }

@@ -10,27 +10,28 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
-func rmCommand(o *options) *cobra.Command {
+func rmCommand(o *cli.Options) *cobra.Command {
 	var recursive, force bool
 	cmd := &cobra.Command{
-		Use: "rm PATH…", Short: "remove files, and directories with -r", Args: args(cobra.MinimumNArgs(1)),
+		Use: "rm PATH…", Short: "remove files, and directories with -r", Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: `rm removes names. The content is retained as an old version until the directory's snapshot
 policy expires it; the nodes then free the blocks. 'eggs gc --now' frees them immediately.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		PreRunE: func(_ *cobra.Command, paths []string) error {
 			for _, p := range paths {
-				if name := path.Base(p); isRelative(p) && (name == "." || name == "..") {
-					return usageError{fmt.Errorf(`%s: "." and ".." are not removed: name the directory`, quoted(p))}
+				if name := path.Base(p); cli.IsRelative(p) && (name == "." || name == "..") {
+					return cli.Usage(fmt.Errorf(`%s: "." and ".." are not removed: name the directory`, cli.Quoted(p)))
 				}
 			}
 			return nil
 		},
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			fsys := eggsfs.New(c).WithContext(ctx)
 			var failed []error
 			for _, p := range paths {
@@ -39,10 +40,10 @@ policy expires it; the nodes then free the blocks. 'eggs gc --now' frees them im
 					err = nil
 				}
 				if err != nil {
-					failed = append(failed, errorAt(p, err))
+					failed = append(failed, cli.ErrorAt(p, err))
 				}
 			}
-			return allOf(len(paths), failed)
+			return cli.AllOf(len(paths), failed)
 		}),
 	}
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "remove directories recursively")

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/treesync"
@@ -34,10 +35,11 @@ type diffFlags struct {
 	only       []string
 }
 
-func snapshotDiffCommand(o *options) *cobra.Command {
+func snapshotDiffCommand(o *cli.Options) *cobra.Command {
 	var flags diffFlags
 	cmd := &cobra.Command{
-		Use: "diff DIR OLD [NEW]", Short: "list what has changed since a snapshot", Args: args(cobra.RangeArgs(2, 3)),
+		Use: "diff DIR OLD [NEW]", Short: "list what has changed since a snapshot",
+		Args: cli.Args(cobra.RangeArgs(2, 3)),
 		Long: `diff compares DIR in the snapshots OLD and NEW, which may be those of a directory above it.
 Without NEW it compares with the present, by a temporary snapshot that expires in an hour.
 Paths are relative to DIR, and sorted.
@@ -52,7 +54,7 @@ The text shows a rename once. JSON and --null have every path: the old one as re
 below a renamed directory. --null leaves out directories, unless --dirs is given. Differences
 do not affect the exit code.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: `  eggs snapshot diff /data before-run7
 
   # update a copy of mon to tue; hard links become separate files
@@ -62,7 +64,7 @@ do not affect the exit code.
 		PreRunE: func(_ *cobra.Command, a []string) error {
 			return cmp.Or(flags.check(o), checkSnapshotNames(a[1:]...))
 		},
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			changes, err := diffSnapshots(ctx, c, a[0], a[1:])
 			if err != nil {
 				return err
@@ -77,18 +79,18 @@ do not affect the exit code.
 	return cmd
 }
 
-func (f *diffFlags) check(o *options) error {
+func (f *diffFlags) check(o *cli.Options) error {
 	for _, name := range f.only {
 		if !slices.ContainsFunc(changeKinds, func(k treesync.Kind) bool { return k.String() == name }) {
-			return usageError{fmt.Errorf("--only %s: the kinds are %s", quoted(name),
-				strings.Trim(fmt.Sprint(changeKinds), "[]"))}
+			return cli.Usage(fmt.Errorf("--only %s: the kinds are %s", cli.Quoted(name),
+				strings.Trim(fmt.Sprint(changeKinds), "[]")))
 		}
 	}
 	switch {
-	case f.null && o.json():
-		return usageError{errors.New("--null cannot be combined with JSON output")}
+	case f.null && o.JSON():
+		return cli.Usage(errors.New("--null cannot be combined with JSON output"))
 	case f.dirs && !f.null:
-		return usageError{errors.New("--dirs needs --null")}
+		return cli.Usage(errors.New("--dirs needs --null"))
 	}
 	return nil
 }
@@ -116,21 +118,21 @@ func diffSnapshots(ctx context.Context, c *client.Client, p string, names []stri
 			return nil, err
 		}
 		if trees[i], err = treeIn(ctx, c, s, below); err != nil {
-			return nil, errorAt(p, err)
+			return nil, cli.ErrorAt(p, err)
 		}
 		if len(names) == 1 {
 			var remove func()
 			if trees[1], remove, err = presentTree(ctx, c, s, below); err != nil {
-				return nil, snapshotError(p, "cannot create a temporary snapshot of the present", err)
+				return nil, cli.SnapshotError(p, "cannot create a temporary snapshot of the present", err)
 			}
 			defer remove()
 		}
 	}
 	if trees[0].Root == 0 && trees[1].Root == 0 {
-		return nil, errorAt(p, eggs.NotExist)
+		return nil, cli.ErrorAt(p, eggs.NotExist)
 	}
 	if !trees[0].Root.IsDir() && !trees[1].Root.IsDir() {
-		return nil, errorAt(p, eggs.NotDir)
+		return nil, cli.ErrorAt(p, eggs.NotDir)
 	}
 	changes, err := treesync.Diff(ctx, trees[0], trees[1], treesync.DiffOptions{})
 	return changes, comparisonError(ctx, p, err)
@@ -140,13 +142,13 @@ func diffSnapshots(ctx context.Context, c *client.Client, p string, names []stri
 func comparisonError(ctx context.Context, p string, err error) error {
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return plainError{"interrupted", ctx.Err()}
+		return cli.Plain("interrupted", ctx.Err())
 	case eggs.KindOf(err) == eggs.Stale:
-		return plainError{quoted(p) + ": " + causeText(err, eggs.Stale), err}
-	case pathOf(err) != "":
+		return cli.Plain(cli.Quoted(p)+": "+cli.CauseText(err, eggs.Stale), err)
+	case cli.PathOf(err) != "":
 		return err
 	}
-	return errorAt(p, err)
+	return cli.ErrorAt(p, err)
 }
 
 // presentTree returns what is now at a path of a snapshot. That is in a temporary snapshot, which remove removes.
@@ -167,7 +169,8 @@ func presentTree(ctx context.Context, c *client.Client, s client.NamedSnapshot, 
 	}
 	remove = func() {
 		if err := c.RemoveSnapshot(ctx, temporary); err != nil && !errors.Is(err, eggs.NotExist) {
-			fmt.Fprintf(display.Stderr, "eggs: the snapshot %s stays until it expires: %s\n", name, userMessage(err))
+			fmt.Fprintf(display.Stderr, "eggs: the snapshot %s stays until it expires: %s\n", name,
+				cli.UserMessage(err))
 		}
 	}
 	if t, err = at.treeIn(ctx, c, temporary); err != nil {
@@ -179,30 +182,30 @@ func presentTree(ctx context.Context, c *client.Client, s client.NamedSnapshot, 
 // changeRow is a change in JSON.
 type changeRow struct {
 	Change string `json:"change"`
-	pathField
-	Kind    string     `json:"kind"`
-	Size    int64      `json:"size"`
-	From    *pathField `json:"from,omitempty"`    // of a renamed path
-	To      *pathField `json:"to,omitempty"`      // of a removed path whose file was renamed
-	Implied bool       `json:"implied,omitempty"` // by the rename of its directory
+	cli.PathField
+	Kind    string         `json:"kind"`
+	Size    int64          `json:"size"`
+	From    *cli.PathField `json:"from,omitempty"`    // of a renamed path
+	To      *cli.PathField `json:"to,omitempty"`      // of a removed path whose file was renamed
+	Implied bool           `json:"implied,omitempty"` // by the rename of its directory
 }
 
 func changeRowOf(c *treesync.Change) changeRow {
 	node := cmp.Or(c.New, c.Old)
 	row := changeRow{
-		Change: c.Kind.String(), pathField: fieldOf(cmp.Or(c.Path, ".")), Kind: node.ID.Kind().String(),
+		Change: c.Kind.String(), PathField: cli.FieldOf(cmp.Or(c.Path, ".")), Kind: node.ID.Kind().String(),
 		Size: node.Size, Implied: c.Implied,
 	}
 	if c.OldPath != "" {
-		row.From = new(fieldOf(c.OldPath))
+		row.From = new(cli.FieldOf(c.OldPath))
 	}
 	if c.NewPath != "" {
-		row.To = new(fieldOf(c.NewPath))
+		row.To = new(cli.FieldOf(c.NewPath))
 	}
 	return row
 }
 
-func (f *diffFlags) print(o *options, changes *treesync.Changes) error {
+func (f *diffFlags) print(o *cli.Options, changes *treesync.Changes) error {
 	selected := func(yield func(treesync.Change, error) bool) {
 		for c, err := range changes.All() {
 			if (err != nil || f.selects(c.Kind)) && !yield(c, err) {
@@ -211,34 +214,27 @@ func (f *diffFlags) print(o *options, changes *treesync.Changes) error {
 		}
 	}
 	switch {
-	case o.json():
+	case o.JSON():
 		return printJSONArray(selected, changeRowOf)
 	case f.null:
 		last := ""
-		return printEach(stdout.exact(), selected, func(out io.Writer, c *treesync.Change) {
+		return printEach(cli.Stdout.Exact(), selected, func(out io.Writer, c *treesync.Change) {
 			if p := cmp.Or(c.Path, "."); p != last && (f.dirs || !c.IsDir()) { // a change of type has its path twice
 				fmt.Fprint(out, p, "\x00")
 				last = p
 			}
 		})
 	}
-	return printEach(stdout, selected, func(out io.Writer, c *treesync.Change) {
+	return printEach(cli.Stdout, selected, func(out io.Writer, c *treesync.Change) {
 		switch {
 		case c.Implied, c.NewPath != "" && f.selects(treesync.Renamed):
 		case c.Kind == treesync.Renamed:
-			fmt.Fprintf(out, "%-10s  %s -> %s\n", c.Kind, pathLabel(c.OldPath, c.IsDir()), pathLabel(c.Path, c.IsDir()))
+			fmt.Fprintf(out, "%-10s  %s -> %s\n", c.Kind, cli.PathLabel(c.OldPath, c.IsDir()),
+				cli.PathLabel(c.Path, c.IsDir()))
 		default:
-			fmt.Fprintf(out, "%-10s  %s\n", c.Kind, pathLabel(c.Path, c.IsDir()))
+			fmt.Fprintf(out, "%-10s  %s\n", c.Kind, cli.PathLabel(c.Path, c.IsDir()))
 		}
 	})
-}
-
-// pathLabel is a path in a line of text. It is quoted for programs too, since it may contain a newline.
-func pathLabel(p string, isDir bool) string {
-	if p = cmp.Or(p, "."); isDir && p != "/" {
-		p += "/"
-	}
-	return quoted(p)
 }
 
 // printBuffer is how many bytes printEach collects for one write.
@@ -266,7 +262,7 @@ func printEach[T any](to io.Writer, items iter.Seq2[T, error], print func(io.Wri
 
 // printJSONArray is printEach for JSON, with one item on each line. After an error the array is not closed.
 func printJSONArray[T, R any](items iter.Seq2[T, error], rowOf func(*T) R) error {
-	to, separator := display.NewJSONWriter(stdout), "\n  "
+	to, separator := display.NewJSONWriter(cli.Stdout), "\n  "
 	fmt.Fprint(to, "[")
 	err := printEach(to, items, func(out io.Writer, item *T) {
 		text, _ := json.Marshal(rowOf(item)) // rows consist of strings and numbers

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/problems"
@@ -22,7 +23,7 @@ import (
 
 // rootFields are the directory of a snapshot or a schedule in JSON.
 type rootFields struct {
-	pathField
+	cli.PathField
 	ID      string `json:"id"`
 	Removed bool   `json:"removed,omitempty"` // the path is its last one
 
@@ -30,18 +31,18 @@ type rootFields struct {
 }
 
 func rootFieldsOf(r client.SnapshotRoot) rootFields {
-	return rootFields{fieldOf(r.Path), r.ID.String(), r.Removed, r}
+	return rootFields{cli.FieldOf(r.Path), r.ID.String(), r.Removed, r}
 }
 
 // label is the directory in a table.
 func (r rootFields) label() string {
 	switch {
 	case !r.Removed:
-		return printed(r.Path)
+		return cli.Printed(r.Path)
 	case r.Path == r.root.IDPath():
 		return r.Path + " (removed)"
 	}
-	return printed(r.Path) + " (removed, " + r.root.IDPath() + ")"
+	return cli.Printed(r.Path) + " (removed, " + r.root.IDPath() + ")"
 }
 
 // snapshotRow is a snapshot in `eggs snapshot list`.
@@ -62,16 +63,9 @@ type snapshotRow struct {
 
 func snapshotRowOf(s client.NamedSnapshot, root client.SnapshotRoot) snapshotRow {
 	return snapshotRow{
-		Name: s.Name, rootFields: rootFieldsOf(root), Time: s.Time.Std().UTC(), Expires: timeUnlessZero(s.Expires),
+		Name: s.Name, rootFields: rootFieldsOf(root), Time: s.Time.Std().UTC(), Expires: cli.TimeUnlessZero(s.Expires),
 		Held: s.Held, Key: s.Key, Period: s.Period, snapshot: s,
 	}
-}
-
-func timeUnlessZero(t eggs.Time) *time.Time {
-	if t == 0 {
-		return nil
-	}
-	return new(t.Std().UTC())
 }
 
 // snapshotListing is the output of `eggs snapshot list`.
@@ -81,10 +75,10 @@ type snapshotListing struct {
 	Total     *totalSpace   `json:"total,omitempty"` // with --size
 }
 
-func snapshotListCommand(o *options) *cobra.Command {
+func snapshotListCommand(o *cli.Options) *cobra.Command {
 	var size, lost bool
 	cmd := &cobra.Command{
-		Use: "list [DIR]", Short: "list snapshots and schedules", Args: args(cobra.MaximumNArgs(1)),
+		Use: "list [DIR]", Short: "list snapshots and schedules", Args: cli.Args(cobra.MaximumNArgs(1)),
 		Long: `list shows the snapshots and schedules of DIR and of the directories above and below it, or
 all that the key can see. OWNER is the key that created a snapshot. Times are in UTC.
 
@@ -94,11 +88,11 @@ always searches to the end, and lists the files.
 
 --size adds the space that only each snapshot holds. A file that snapshots share counts only in
 the totals that follow, for each directory and for the whole list.
-` + snapshotSizeHelp + "\n\n" + snapshotDirHelp + "\n\n" + exitCodes,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-			l, err := listSnapshots(ctx, c, orRoot(a)[0])
+` + snapshotSizeHelp + "\n\n" + snapshotDirHelp + "\n\n" + cli.ExitCodes,
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+			l, err := listSnapshots(ctx, c, cli.OrRoot(a)[0])
 			if err == nil && size {
-				err = l.addSizes(ctx, c, orRoot(a)[0])
+				err = l.addSizes(ctx, c, cli.OrRoot(a)[0])
 			}
 			if err == nil {
 				err = l.addLosses(ctx, c, lost)
@@ -106,13 +100,13 @@ the totals that follow, for each directory and for the whole list.
 			switch {
 			case err != nil:
 				return err
-			case o.json():
-				return printJSON(l)
+			case o.JSON():
+				return cli.PrintJSON(l)
 			case len(l.Snapshots)+len(l.Schedules) == 0:
-				o.say("there are no named snapshots or schedules; 'eggs snapshot make' creates a snapshot")
+				o.Say("there are no named snapshots or schedules; 'eggs snapshot make' creates a snapshot")
 				return nil
 			}
-			return l.print(stdout)
+			return l.print(cli.Stdout)
 		}),
 	}
 	cmd.Flags().BoolVar(&size, "size", false, "show the space that only each snapshot holds, and the totals")
@@ -148,7 +142,7 @@ func listSnapshots(ctx context.Context, c *client.Client, p string) (snapshotLis
 	}
 	related := func(r client.SnapshotRoot) bool {
 		return slices.ContainsFunc(paths, func(p string) bool {
-			return isAtOrBelow(p, r.Path) || isAtOrBelow(r.Path, p) || isAtOrBelow(p, r.IDPath())
+			return cli.IsAtOrBelow(p, r.Path) || cli.IsAtOrBelow(r.Path, p) || cli.IsAtOrBelow(p, r.IDPath())
 		})
 	}
 	for _, s := range snapshots {
@@ -164,7 +158,7 @@ func listSnapshots(ctx context.Context, c *client.Client, p string) (snapshotLis
 		row := scheduleRowOf(s, roots[s.Root])
 		former, left := unscheduled[s.Root]
 		if left {
-			row.Unscheduled = new(fieldOf(former.Path))
+			row.Unscheduled = new(cli.FieldOf(former.Path))
 		}
 		if related(roots[s.Root]) || left && related(former) {
 			l.Schedules = append(l.Schedules, row)
@@ -173,7 +167,7 @@ func listSnapshots(ctx context.Context, c *client.Client, p string) (snapshotLis
 	slices.SortStableFunc(l.Snapshots, func(a, b snapshotRow) int { return strings.Compare(a.Path, b.Path) })
 	slices.SortStableFunc(l.Schedules, func(a, b scheduleRow) int { return strings.Compare(a.Path, b.Path) })
 	if len(l.Snapshots)+len(l.Schedules) == 0 {
-		_, err = existingDir(ctx, c, p)
+		_, err = cli.ExistingDir(ctx, c, p)
 	}
 	return l, err
 }
@@ -192,7 +186,7 @@ func spellings(ctx context.Context, c *client.Client, p string) ([]string, error
 			return []string{path.Join("/", name, p[len(head):]), p}, nil
 		}
 		if head == "/" || !errors.Is(err, eggs.NotExist) && !errors.Is(err, eggs.NotDir) && !errors.Is(err, eggs.Loop) {
-			return nil, errorAt(p, err)
+			return nil, cli.ErrorAt(p, err)
 		}
 	}
 }
@@ -217,9 +211,9 @@ func printSnapshots(out io.Writer, rows []snapshotRow) error {
 	if rows[0].Exclusive != nil {
 		header = strings.Replace(header, "\t", "\tSIZE\t", 1)
 	}
-	w := newTable(out, header)
+	w := cli.NewTable(out, header)
 	for _, r := range rows {
-		hold, owner := "-", cmp.Or(printed(r.Key), "(cluster)")
+		hold, owner := "-", cmp.Or(cli.Printed(r.Key), "(cluster)")
 		if r.Held {
 			hold = "held"
 		}
@@ -230,15 +224,8 @@ func printSnapshots(out io.Writer, rows []snapshotRow) error {
 		if r.Exclusive != nil {
 			name += "\t" + r.Exclusive.size()
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", name, formatSeconds(&r.Time), formatSeconds(r.Expires), hold,
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", name, cli.FormatSeconds(&r.Time), cli.FormatSeconds(r.Expires), hold,
 			owner, r.label())
 	}
 	return w.Flush()
-}
-
-func formatSeconds(t *time.Time) string {
-	if t == nil {
-		return "-"
-	}
-	return t.Format(time.RFC3339)
 }

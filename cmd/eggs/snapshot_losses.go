@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
@@ -20,7 +21,7 @@ func expiryLosses(p, name string, after time.Duration) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s: the snapshot %s expires after only %s; months are written as in 6mo",
-		quoted(p), name, durationInWords(after))}
+		cli.Quoted(p), name, cli.DurationInWords(after))}
 }
 
 // releaseLosses describes what becomes of a snapshot of the directory at p without its hold.
@@ -30,13 +31,13 @@ func releaseLosses(p string, s client.NamedSnapshot, now time.Time) []string {
 	case !s.Held:
 		return nil
 	case s.Expires > eggs.TimeOf(now):
-		fate = "expires at " + formatSeconds(timeUnlessZero(s.Expires))
+		fate = "expires at " + cli.FormatSeconds(cli.TimeUnlessZero(s.Expires))
 	case s.Expires != 0:
-		fate = "is removed at once: it expired at " + formatSeconds(timeUnlessZero(s.Expires))
+		fate = "is removed at once: it expired at " + cli.FormatSeconds(cli.TimeUnlessZero(s.Expires))
 	case s.Period != "":
 		fate = "can be removed, also by the next " + s.Period + " run of a schedule"
 	}
-	return []string{fmt.Sprintf("%s: without its hold, the snapshot %s %s", quoted(p), s.Name, fate)}
+	return []string{fmt.Sprintf("%s: without its hold, the snapshot %s %s", cli.Quoted(p), s.Name, fate)}
 }
 
 // scheduleLosses describes what the directory at p loses if these periods replace its schedule.
@@ -62,7 +63,7 @@ func periodLosses(p string, old, periods []client.SnapshotPeriod, snapshots []cl
 	for _, was := range old {
 		if keptBy(periods, was.Name) == 0 {
 			losses = append(losses, fmt.Sprintf("%s: %s=%d is dropped, so no more %[2]s snapshots are created",
-				quoted(p), was.Name, was.Keep))
+				cli.Quoted(p), was.Name, was.Keep))
 		}
 	}
 	unheld := map[string]int{}
@@ -72,7 +73,7 @@ func periodLosses(p string, old, periods []client.SnapshotPeriod, snapshots []cl
 		}
 	}
 	for _, is := range periods {
-		text := fmt.Sprintf("%s: the schedule keeps %s", quoted(p), display.Count(is.Keep, is.Name+" snapshot"))
+		text := fmt.Sprintf("%s: the schedule keeps %s", cli.Quoted(p), display.Count(is.Keep, is.Name+" snapshot"))
 		was, pruned := keptBy(old, is.Name), unheld[is.Name]+1-is.Keep
 		switch {
 		case was == 0 && pruned > 0:

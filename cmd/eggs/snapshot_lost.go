@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/loss"
@@ -20,9 +21,9 @@ const lostSearchTime = 10 * time.Second
 
 // lossFields are the lost files of a snapshot in JSON.
 type lossFields struct {
-	LostFiles int         `json:"lost_files,omitempty"`
-	Lost      []pathField `json:"lost,omitempty"`      // with --lost
-	Unchecked bool        `json:"unchecked,omitempty"` // the search has not reached it, or has failed
+	LostFiles int             `json:"lost_files,omitempty"`
+	Lost      []cli.PathField `json:"lost,omitempty"`      // with --lost
+	Unchecked bool            `json:"unchecked,omitempty"` // the search has not reached it, or has failed
 }
 
 // addLosses marks the snapshots that have lost files, beginning with the newest. Without all it gives up after
@@ -55,7 +56,7 @@ func (r *snapshotRow) findLost(ctx context.Context, c *client.Client, survey *lo
 	r.LostFiles = len(paths)
 	if withPaths {
 		for _, p := range paths {
-			r.Lost = append(r.Lost, fieldOf(path.Join(r.Path, p)))
+			r.Lost = append(r.Lost, cli.FieldOf(path.Join(r.Path, p)))
 		}
 	}
 	if errors.Is(err, client.ErrSnapshotRemoved) {
@@ -79,7 +80,7 @@ func printLosses(out io.Writer, rows []snapshotRow) {
 			unchecked++
 		}
 		for _, p := range r.Lost {
-			fmt.Fprintf(out, "    %s\n", printed(p.Path))
+			fmt.Fprintf(out, "    %s\n", cli.Printed(p.Path))
 		}
 	}
 	if unchecked > 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/fileattr"
@@ -21,11 +22,11 @@ import (
 
 const beforeRestoreExpiry = 7 * 24 * time.Hour
 
-func snapshotRestoreCommand(o *options) *cobra.Command {
+func snapshotRestoreCommand(o *cli.Options) *cobra.Command {
 	var to string
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "restore PATH NAME", Short: "restore a tree or a file from a snapshot", Args: args(cobra.ExactArgs(2)),
+		Use: "restore PATH NAME", Short: "restore a tree or a file from a snapshot", Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `restore makes PATH what it was in the snapshot NAME, and removes what was added since. PATH is
 a directory or a file in the snapshot, and need not exist any more. If it exists, restore first
 creates the snapshot before-restore-TIME, which expires in a week: restore that to undo it.
@@ -48,23 +49,23 @@ restore is not atomic: stop the programs that write to PATH first. If the result
 quota, it restores nothing. Other errors are reported, and it continues. Running it again writes
 only what still differs.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: `  eggs snapshot restore --dry-run /data/sub before-run7
   eggs snapshot restore --to /scratch/run7 /data before-run7`,
 		PreRunE: func(_ *cobra.Command, a []string) error { return checkSnapshotNames(a[1]) },
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			r := &snapshotRestore{o: o, c: c, dryRun: dryRun, to: treesync.Destination{Client: c}}
 			return r.run(ctx, a[0], a[1], to)
 		}),
 	}
-	cmd.Flags().Var((*targetFlag)(&to), "to", "restore into `DIR` instead of in place")
-	addDryRunFlag(cmd.Flags(), &dryRun, "list what would be done, and change nothing")
+	cmd.Flags().Var((*cli.TargetFlag)(&to), "to", "restore into `DIR` instead of in place")
+	cli.AddDryRunFlag(cmd.Flags(), &dryRun, "list what would be done, and change nothing")
 	return cmd
 }
 
 // snapshotRestore is one run of `eggs snapshot restore`.
 type snapshotRestore struct {
-	o               *options
+	o               *cli.Options
 	c               *client.Client
 	dryRun, inPlace bool
 
@@ -94,9 +95,9 @@ func (r *snapshotRestore) run(ctx context.Context, p, name, to string) error {
 	}
 	switch r.source, err = treeIn(ctx, r.c, s, below); {
 	case err != nil:
-		return errorAt(p, err)
+		return cli.ErrorAt(p, err)
 	case r.source.Root == 0:
-		return withAdvice(errorAt(p, eggs.NotExist), "it is not in the snapshot "+name)
+		return cli.WithAdvice(cli.ErrorAt(p, eggs.NotExist), "it is not in the snapshot "+name)
 	case to != "":
 		err = r.prepareCopy(ctx, to, path.Base(below))
 	default:
@@ -139,9 +140,9 @@ func (r *snapshotRestore) reportSuspended(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if root := roots[s.Root]; isAtOrBelow(root.Path, r.path) && root.Path != root.IDPath() {
-			r.o.say("the schedule of the removed directory %s is suspended: set one on the restored directory, and "+
-				"run 'eggs snapshot schedule %s none'", quoted(root.Path), root.IDPath())
+		if root := roots[s.Root]; cli.IsAtOrBelow(root.Path, r.path) && root.Path != root.IDPath() {
+			r.o.Say("the schedule of the removed directory %s is suspended: set one on the restored directory, and "+
+				"run 'eggs snapshot schedule %s none'", cli.Quoted(root.Path), root.IDPath())
 		}
 	}
 	return nil
@@ -150,15 +151,15 @@ func (r *snapshotRestore) reportSuspended(ctx context.Context) error {
 func (r *snapshotRestore) prepareInPlace(ctx context.Context, p string, s client.NamedSnapshot, below string) error {
 	if !r.dryRun {
 		if err := undeleteRoot(ctx, r.c, s); err != nil {
-			return errorAt(p, err)
+			return cli.ErrorAt(p, err)
 		}
 	}
 	at, err := locate(ctx, r.c, s, below)
 	if err != nil {
-		return errorAt(p, err)
+		return cli.ErrorAt(p, err)
 	}
 	if fileattr.BelongsToGateway(at.path) {
-		return withAdvice(errorAt(p, eggs.Invalid), "it belongs to the S3 gateway: give --to DIR")
+		return cli.WithAdvice(cli.ErrorAt(p, eggs.Invalid), "it belongs to the S3 gateway: give --to DIR")
 	}
 	if err := at.checkParents(p); err != nil {
 		return err
@@ -179,10 +180,10 @@ func (r *snapshotRestore) prepareInPlace(ctx context.Context, p string, s client
 	if at.present != nil { // otherwise there is nothing to save, and its parent may be huge
 		if err := r.snapshotBefore(ctx, &at); err != nil {
 			const what = "nothing is restored, since no snapshot of the present can be created"
-			return snapshotError(at.nearestDirPath(), what, err)
+			return cli.SnapshotError(at.nearestDirPath(), what, err)
 		}
 		if r.present, err = at.treeIn(ctx, r.c, *r.before); err != nil {
-			return errorAt(p, err)
+			return cli.ErrorAt(p, err)
 		}
 	}
 	r.to.Dir, err = at.createParents(ctx, r.c, r.source.View, r.notePolicy)
@@ -196,7 +197,7 @@ func (r *snapshotRestore) snapshotBefore(ctx context.Context, at *livePlace) err
 		s, err := r.c.MakeSnapshot(ctx, at.nearestDir(), name, client.SnapshotOptions{ExpireAfter: beforeRestoreExpiry})
 		if err == nil {
 			r.before, r.result.Before = &s, name
-			r.o.say("snapshot %s keeps the present state of %s for a week", name, quoted(at.nearestDirPath()))
+			r.o.Say("snapshot %s keeps the present state of %s for a week", name, cli.Quoted(at.nearestDirPath()))
 		}
 		if !errors.Is(err, eggs.Exist) {
 			return err
@@ -206,11 +207,11 @@ func (r *snapshotRestore) snapshotBefore(ctx context.Context, at *livePlace) err
 
 // prepareCopy resolves --to. name is that of the source.
 func (r *snapshotRestore) prepareCopy(ctx context.Context, to, name string) error {
-	dir, err := existingDir(ctx, r.c, to)
+	dir, err := cli.ExistingDir(ctx, r.c, to)
 	r.path, r.to.Dir = to, dir
 	switch isDir := r.source.Root.IsDir(); {
 	case isDir && errors.Is(err, eggs.NotExist):
-		r.to.Dir, r.to.Name, err = newEntryAt(ctx, r.c, to)
+		r.to.Dir, r.to.Name, err = cli.NewEntryAt(ctx, r.c, to)
 	case err != nil:
 	case isDir:
 		r.present = treesync.Tree{View: r.c, Root: dir}
@@ -220,7 +221,7 @@ func (r *snapshotRestore) prepareCopy(ctx context.Context, to, name string) erro
 		if err == nil {
 			r.present = treesync.Tree{View: r.c, Root: e.Attr.ID}
 		} else if !errors.Is(err, eggs.NotExist) {
-			return errorAt(r.path, err)
+			return cli.ErrorAt(r.path, err)
 		}
 	}
 	return err
@@ -238,10 +239,10 @@ func (r *snapshotRestore) checkOnlyAdds(ctx context.Context, changes *treesync.C
 	defer stop(nil)
 	o := r.applyOptions(true)
 	o.AcceptLost = true // the run itself reports these files
-	o.Failed = func(p string, err error) error { return errorAt(path.Join(r.path, p), err) }
+	o.Failed = func(p string, err error) error { return cli.ErrorAt(path.Join(r.path, p), err) }
 	o.Done = func(a treesync.Action) {
 		if a.Op == treesync.Replace || a.Op == treesync.Remove || a.Op == treesync.Update && !a.IsDir {
-			stop(withAdvice(errorAt(path.Join(r.path, a.Path), eggs.Exist),
+			stop(cli.WithAdvice(cli.ErrorAt(path.Join(r.path, a.Path), eggs.Exist),
 				"--to changes and removes no file: choose a new or empty directory"))
 		}
 	}
@@ -251,8 +252,8 @@ func (r *snapshotRestore) checkOnlyAdds(ctx context.Context, changes *treesync.C
 // apply runs Apply, and prints its failures as they occur, to out if that is not nil.
 func (r *snapshotRestore) apply(ctx context.Context, changes *treesync.Changes, o treesync.ApplyOptions, out io.Writer,
 ) error {
-	work, failed := failuresIn(ctx)
-	failed.out = out
+	work, failed := cli.FailuresIn(ctx)
+	failed.Out = out
 	done := o.Done
 	o.Done = func(a treesync.Action) {
 		failed.Add(work, nil)
@@ -264,31 +265,31 @@ func (r *snapshotRestore) apply(ctx context.Context, changes *treesync.Changes, 
 	}
 	o.Failed = func(p string, err error) error {
 		r.result.Failed++
-		if err = errorAt(path.Join(r.path, p), err); eggs.KindOf(err) == eggs.NoSpace {
-			return partlyError{err} // unlike a quota, removals would free nothing
+		if err = cli.ErrorAt(path.Join(r.path, p), err); eggs.KindOf(err) == eggs.NoSpace {
+			return cli.Partly(err) // unlike a quota, removals would free nothing
 		}
 		failed.Add(work, err)
 		return nil
 	}
 	if err := treesync.Apply(work, changes, r.to, o); err != nil && work.Err() == nil {
-		failed.stop(nil)
-		if _, worded := err.(partlyError); worded {
+		failed.Stop(nil)
+		if _, worded := err.(cli.PartlyError); worded {
 			return err
 		}
 		return comparisonError(ctx, r.path, err)
 	}
-	return failed.end(work, 1, nil)
+	return failed.End(work, 1, nil)
 }
 
 // write restores, and shows the progress.
 func (r *snapshotRestore) write(ctx context.Context, changes *treesync.Changes) error {
-	shown := newTally(r.o)
-	defer shown.stop()
+	shown := cli.NewTally(r.o)
+	defer shown.Stop()
 	var out io.Writer
-	if shown.bars != nil {
-		out = shown.bars
+	if shown.Bars != nil {
+		out = shown.Bars
 	} else {
-		defer logProgress(ctx, r.o, shown.text)()
+		defer cli.LogProgress(ctx, r.o, shown.Text)()
 	}
 	counts := map[treesync.Op]*int64{
 		treesync.Keep: new(int64), treesync.Create: &r.result.Created, treesync.Replace: &r.result.Replaced,
@@ -318,26 +319,26 @@ func (r *snapshotRestore) finish(ctx context.Context, name string, err error) er
 	wasRefused := eggs.KindOf(err) == eggs.Quota && !changed && n.Failed == 0
 	switch {
 	case wasRefused && r.before != nil && r.c.RemoveSnapshot(ctx, *r.before) == nil:
-		r.o.say("%s is unchanged, so %s is removed again", quoted(r.path), n.Before)
+		r.o.Say("%s is unchanged, so %s is removed again", cli.Quoted(r.path), n.Before)
 		n.Before = ""
 	case err != nil || changed:
-		r.o.say("%s: %d created, %d replaced, %d updated, %d removed, %d failed", quoted(r.path),
+		r.o.Say("%s: %d created, %d replaced, %d updated, %d removed, %d failed", cli.Quoted(r.path),
 			n.Created, n.Replaced, n.Updated, n.Removed, n.Failed)
 	case r.before != nil && r.c.RemoveSnapshot(ctx, *r.before) == nil: // otherwise it expires
-		r.o.say("%s is as in %s already, so %s is removed again", quoted(r.path), name, n.Before)
+		r.o.Say("%s is as in %s already, so %s is removed again", cli.Quoted(r.path), name, n.Before)
 		n.Before = ""
 	default:
-		r.o.say("%s is as in %s already", quoted(r.path), name)
+		r.o.Say("%s is as in %s already", cli.Quoted(r.path), name)
 	}
 	// After a failure, that snapshot may have the only readable version of a file.
 	if err == nil && r.before != nil && n.Replaced+n.Removed > 0 {
-		r.o.say("to free the replaced files early, remove the snapshot %s and run 'eggs gc --now'", n.Before)
+		r.o.Say("to free the replaced files early, remove the snapshot %s and run 'eggs gc --now'", n.Before)
 	}
 	if ctx.Err() != nil {
-		r.o.say("the same command again restores what is missing")
+		r.o.Say("the same command again restores what is missing")
 	}
-	if r.o.json() {
-		if err := printJSON(n); err != nil {
+	if r.o.JSON() {
+		if err := cli.PrintJSON(n); err != nil {
 			return err
 		}
 	}
@@ -347,7 +348,7 @@ func (r *snapshotRestore) finish(ctx context.Context, name string, err error) er
 // actionRow is a line of `eggs snapshot restore --dry-run` in JSON.
 type actionRow struct {
 	Action string `json:"action"`
-	pathField
+	cli.PathField
 	Directory bool `json:"directory,omitempty"`
 }
 
@@ -372,7 +373,7 @@ func (r *snapshotRestore) list(ctx context.Context, changes *treesync.Changes) e
 		for record := range actions.Sorted() {
 			p, op, _ := strings.Cut(record, "\x00")
 			op, isDir := strings.CutSuffix(op, "/")
-			if !yield(actionRow{op, fieldOf(path.Join(r.path, p)), isDir}, nil) {
+			if !yield(actionRow{op, cli.FieldOf(path.Join(r.path, p)), isDir}, nil) {
 				return
 			}
 		}
@@ -380,10 +381,10 @@ func (r *snapshotRestore) list(ctx context.Context, changes *treesync.Changes) e
 			yield(actionRow{}, err)
 		}
 	}
-	if r.o.json() {
+	if r.o.JSON() {
 		return cmp.Or(printJSONArray(rows, func(row *actionRow) *actionRow { return row }), failure)
 	}
-	return cmp.Or(printEach(stdout, rows, func(out io.Writer, row *actionRow) {
-		fmt.Fprintf(out, "%-7s  %s\n", row.Action, pathLabel(row.Path, row.Directory))
+	return cmp.Or(printEach(cli.Stdout, rows, func(out io.Writer, row *actionRow) {
+		fmt.Fprintf(out, "%-7s  %s\n", row.Action, cli.PathLabel(row.Path, row.Directory))
 	}), failure)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
@@ -92,16 +93,17 @@ func (at *livePlace) treeIn(ctx context.Context, c *client.Client, s client.Name
 // checkParents fails unless a restore can create the missing directories above the place.
 func (at *livePlace) checkParents(p string) error {
 	if at.path == "" {
-		return plainError{quoted(p) + ": its last path is unknown: give --to DIR", eggs.NotExist}
+		return cli.Plain(cli.Quoted(p)+": its last path is unknown: give --to DIR", eggs.NotExist)
 	}
 	if len(at.missing) == 0 {
 		return nil
 	}
 	switch first := path.Join(at.dirPath, at.missing[0]); {
 	case at.blocked:
-		return withAdvice(errorAt(first, eggs.NotDir), "restore this path itself, or give --to DIR")
-	case !isAtOrBelow(first, at.rootPath):
-		return withAdvice(errorAt(first, eggs.NotExist), "it is not in the snapshot: create it, or give --to DIR")
+		return cli.WithAdvice(cli.ErrorAt(first, eggs.NotDir), "restore this path itself, or give --to DIR")
+	case !cli.IsAtOrBelow(first, at.rootPath):
+		return cli.WithAdvice(cli.ErrorAt(first, eggs.NotExist),
+			"it is not in the snapshot: create it, or give --to DIR")
 	}
 	return nil
 }
@@ -118,7 +120,7 @@ func (at *livePlace) createParents(
 			dir, err = treesync.MakeDir(ctx, c, dir, name, &like)
 		}
 		if err != nil {
-			return 0, errorAt(p, err)
+			return 0, cli.ErrorAt(p, err)
 		}
 		for _, d := range treesync.UncopiedLimits(p, like.Policies) {
 			note(d)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
 )
@@ -14,7 +15,7 @@ const maxPolicyRows = 10_000
 
 // policyRow is a tag that has changed since the snapshot.
 type policyRow struct {
-	pathField
+	cli.PathField
 	Present  string `json:"present"` // before the restore
 	Snapshot string `json:"snapshot"`
 	Restored bool   `json:"restored"`
@@ -22,16 +23,16 @@ type policyRow struct {
 
 // notePolicy reports a difference at an absolute path. One that stays is shown even with --quiet.
 func (r *snapshotRestore) notePolicy(d treesync.PolicyDifference) {
-	switch p := quoted(d.Path); {
+	switch p := cli.Quoted(d.Path); {
 	case !d.Restored:
-		r.o.warn("%s: the policy %s stays; the snapshot has %s", p, d.Present, d.Snapshot)
+		r.o.Warn("%s: the policy %s stays; the snapshot has %s", p, d.Present, d.Snapshot)
 	case r.dryRun:
-		r.o.say("%s: the policy %s would be reset to %s", p, d.Present, d.Snapshot)
+		r.o.Say("%s: the policy %s would be reset to %s", p, d.Present, d.Snapshot)
 	default:
-		r.o.say("%s: the policy %s is reset to %s", p, d.Present, d.Snapshot)
+		r.o.Say("%s: the policy %s is reset to %s", p, d.Present, d.Snapshot)
 	}
 	if len(r.result.Policies) < maxPolicyRows {
-		row := policyRow{fieldOf(d.Path), d.Present.String(), d.Snapshot.String(), d.Restored}
+		row := policyRow{cli.FieldOf(d.Path), d.Present.String(), d.Snapshot.String(), d.Restored}
 		r.result.Policies = append(r.result.Policies, row)
 	}
 }
@@ -45,11 +46,11 @@ func (r *snapshotRestore) noteInheritedPolicies(ctx context.Context, at *livePla
 	for dir, p := at.dir, at.dirPath; dir != 0; p = path.Dir(p) {
 		is, err := r.c.Stat(ctx, dir)
 		if err != nil {
-			return errorAt(p, err)
+			return cli.ErrorAt(p, err)
 		}
 		was, err := r.source.View.Stat(ctx, dir)
 		if err != nil && !errors.Is(err, eggs.NotExist) { // a newer directory has had no tags
-			return errorAt(p, err)
+			return cli.ErrorAt(p, err)
 		}
 		for _, d := range treesync.ComparePolicies(p, is.Policies, was.Policies) {
 			r.notePolicy(d)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/problems"
 	"eggsfs/internal/model/retention"
@@ -23,7 +24,7 @@ type scheduleRow struct {
 	rootFields
 	Periods []periodRow `json:"periods"`
 	// Unscheduled is the path for which the schedule was set, if a directory without a schedule is there now.
-	Unscheduled *pathField `json:"unscheduled,omitempty"`
+	Unscheduled *cli.PathField `json:"unscheduled,omitempty"`
 }
 
 type periodRow struct {
@@ -39,20 +40,21 @@ func scheduleRowOf(s client.SnapshotSchedule, root client.SnapshotRoot) schedule
 		if s.Suspended {
 			p.Due = 0
 		}
-		row.Periods = append(row.Periods, periodRow{p.Name, p.Keep, timeUnlessZero(p.Last), timeUnlessZero(p.Due)})
+		row.Periods = append(row.Periods,
+			periodRow{p.Name, p.Keep, cli.TimeUnlessZero(p.Last), cli.TimeUnlessZero(p.Due)})
 	}
 	return row
 }
 
 func printSchedules(out io.Writer, rows []scheduleRow) error {
-	w := newTable(out, "SCHEDULE\tLAST\tNEXT\tDIRECTORY")
+	w := cli.NewTable(out, "SCHEDULE\tLAST\tNEXT\tDIRECTORY")
 	for _, r := range rows {
 		for _, p := range r.Periods {
 			next := "suspended"
 			if p.Next != nil {
-				next = formatSeconds(p.Next)
+				next = cli.FormatSeconds(p.Next)
 			}
-			fmt.Fprintf(w, "%s=%d\t%s\t%s\t%s\n", p.Name, p.Keep, formatSeconds(p.Last), next, r.label())
+			fmt.Fprintf(w, "%s=%d\t%s\t%s\t%s\n", p.Name, p.Keep, cli.FormatSeconds(p.Last), next, r.label())
 		}
 	}
 	if err := w.Flush(); err != nil {
@@ -67,10 +69,10 @@ func printSchedules(out io.Writer, rows []scheduleRow) error {
 	return nil
 }
 
-func snapshotScheduleCommand(o *options) *cobra.Command {
+func snapshotScheduleCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use: "schedule DIR {PERIOD=COUNT… | none}", Short: "create snapshots of a directory periodically",
-		Args: args(cobra.MinimumNArgs(2)),
+		Args: cli.Args(cobra.MinimumNArgs(2)),
 		Long: `schedule replaces the schedule of DIR; "none" removes it. PERIOD is hourly, daily, weekly or
 monthly, and COUNT is how many of its snapshots are kept, not counting held ones. It needs the
 cluster key. A period that you omit is dropped. That and a lower COUNT are reported on standard
@@ -82,15 +84,15 @@ snapshots of a period that is no longer scheduled stay until you remove them. A 
 suspended while its directory is removed. It follows the directory when that is moved: if one
 without a schedule takes the path, 'eggs status' and 'eggs snapshot list' report that.
 
-` + snapshotDirHelp + "\n\n" + exitCodes,
+` + snapshotDirHelp + "\n\n" + cli.ExitCodes,
 		Example: "  eggs snapshot schedule /data hourly=24 daily=30 monthly=12\n  eggs snapshot schedule /data none",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			periods, err := parsePeriods(a[1:])
 			if err != nil {
-				return usageError{fmt.Errorf("schedule: %w", err)}
+				return cli.Usage(fmt.Errorf("schedule: %w", err))
 			}
-			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-				find, done := existingDir, "is set; each period removes its oldest snapshots when it creates one"
+			return cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+				find, done := cli.ExistingDir, "is set; each period removes its oldest snapshots when it creates one"
 				if len(periods) == 0 {
 					find, done = scheduledDir, "is removed; existing snapshots stay until 'eggs snapshot remove'"
 				}
@@ -100,13 +102,13 @@ without a schedule takes the path, 'eggs status' and 'eggs snapshot list' report
 				}
 				losses, err := scheduleLosses(ctx, c, a[0], dir, periods)
 				if err != nil {
-					return snapshotError(a[0], "", err)
+					return cli.SnapshotError(a[0], "", err)
 				}
-				set := func() error { return snapshotError(a[0], "", c.ScheduleSnapshots(ctx, dir, periods...)) }
-				if err := o.unprotect(ctx, losses, set); err != nil {
+				set := func() error { return cli.SnapshotError(a[0], "", c.ScheduleSnapshots(ctx, dir, periods...)) }
+				if err := o.Unprotect(ctx, losses, set); err != nil {
 					return err
 				}
-				o.say("the schedule of %s %s", quoted(a[0]), done)
+				o.Say("the schedule of %s %s", cli.Quoted(a[0]), done)
 				return nil
 			})(cmd, a)
 		},
@@ -142,7 +144,7 @@ func scheduledDir(ctx context.Context, c *client.Client, p string) (eggs.InodeID
 		err = c.CheckSnapshots(ctx)
 	}
 	if err != nil {
-		return 0, snapshotError(p, "", err)
+		return 0, cli.SnapshotError(p, "", err)
 	}
 	l, err := listSnapshots(ctx, c, p)
 	if err != nil {
@@ -153,7 +155,7 @@ func scheduledDir(ctx context.Context, c *client.Client, p string) (eggs.InodeID
 	})
 	switch len(found) {
 	case 0:
-		return 0, plainError{quoted(p) + ": the directory has no schedule; see 'eggs snapshot list'", eggs.NotExist}
+		return 0, cli.Plain(cli.Quoted(p)+": the directory has no schedule; see 'eggs snapshot list'", eggs.NotExist)
 	case 1:
 		return found[0].root.ID, nil
 	}
@@ -165,6 +167,6 @@ func scheduledDir(ctx context.Context, c *client.Client, p string) (eggs.InodeID
 		}
 		choices = append(choices, s.root.IDPath()+state)
 	}
-	return 0, plainError{fmt.Sprintf("%s: %d directories that had this path have a schedule: instead of it, write %s",
-		quoted(p), len(found), strings.Join(choices, " or ")), eggs.Conflict}
+	return 0, cli.Plain(fmt.Sprintf("%s: %d directories that had this path have a schedule: instead of it, write %s",
+		cli.Quoted(p), len(found), strings.Join(choices, " or ")), eggs.Conflict)
 }

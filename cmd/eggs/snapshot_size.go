@@ -9,6 +9,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/space"
@@ -87,7 +88,7 @@ func (l *snapshotListing) addSizes(ctx context.Context, c *client.Client, p stri
 // print prints the totals below the table of the snapshots.
 func (t *totalSpace) print(out io.Writer) error {
 	fmt.Fprintln(out, "\nSIZE leaves out the files that snapshots share. Removing them together would free at most:")
-	w, snapshots := newTable(out, "TOGETHER\tFILES\tSNAPSHOTS\tDIRECTORY"), 0
+	w, snapshots := cli.NewTable(out, "TOGETHER\tFILES\tSNAPSHOTS\tDIRECTORY"), 0
 	for _, d := range t.Directories {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%s\n", d.size(), d.Files, d.Snapshots, d.label())
 		snapshots += d.Snapshots
@@ -97,7 +98,7 @@ func (t *totalSpace) print(out io.Writer) error {
 }
 
 // printRemovalSize is `eggs snapshot remove --dry-run`.
-func (o *options) printRemovalSize(ctx context.Context, c *client.Client, p string, names []string) error {
+func printRemovalSize(ctx context.Context, o *cli.Options, c *client.Client, p string, names []string) error {
 	var set []client.NamedSnapshot
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		s, err := snapshotOfDir(ctx, c, p, name)
@@ -105,7 +106,7 @@ func (o *options) printRemovalSize(ctx context.Context, c *client.Client, p stri
 			return err
 		}
 		if s.Held {
-			o.say("snapshot %s is held: 'eggs snapshot hold --undo' must release it first", name)
+			o.Say("snapshot %s is held: 'eggs snapshot hold --undo' must release it first", name)
 		}
 		set = append(set, s)
 	}
@@ -113,10 +114,10 @@ func (o *options) printRemovalSize(ctx context.Context, c *client.Client, p stri
 	if err != nil {
 		return comparisonError(ctx, p, err)
 	}
-	if o.json() {
-		return printJSON(spaces[0])
+	if o.JSON() {
+		return cli.PrintJSON(spaces[0])
 	}
-	_, err = fmt.Fprintf(stdout, "removing %s would free at most %s in %s\n",
+	_, err = fmt.Fprintf(cli.Stdout, "removing %s would free at most %s in %s\n",
 		display.Count(int64(len(set)), "snapshot"), spaces[0].size(), display.Count(spaces[0].Files, "file"))
 	return err
 }

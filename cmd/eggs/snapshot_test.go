@@ -11,9 +11,13 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/treewalk"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
@@ -21,7 +25,7 @@ import (
 // withNewKey returns the script of a new key that 'eggs key make' creates with some flags.
 func (s commandScript) withNewKey(name, flags string) commandScript {
 	key := filepath.Join(s.TempDir(), name)
-	s.run(exitOK, "key make -o "+key+" "+flags+" "+name)
+	s.run(cli.ExitOK, "key make -o "+key+" "+flags+" "+name)
 	s.flags = []string{s.flags[0], s.flags[1], "--key-file", key}
 	return s
 }
@@ -34,57 +38,57 @@ func (s commandScript) idPath(p string) string { return client.SnapshotRoot{ID: 
 func TestSnapshotCommands(t *testing.T) {
 	needs.Time(t)
 	s := newCommandScript(t)
-	s.run(exitOK, "snapshot list -o json", `"snapshots": [], "schedules": []`)
-	s.run(exitOK, "mkdir /d /d/sub /d2")
-	s.run(exitOK, "ln -s .. /d/up")
-	s.run(exitNotFound, "snapshot list /no", "/no: does not exist")
-	s.run(exitNotFound, "snapshot make /no a", "/no: does not exist")
-	s.run(exitUsage, "snapshot make /d 1h", `bad snapshot name "1h": it must begin with a letter`)
-	s.run(exitUsage, "snapshot make --expire 0 /d a", "must be a positive duration")
-	s.run(exitFailure, "snapshot make /d daily-20260101-0000", "/d: daily-20260101-0000: names of this form are")
-	s.run(exitOK, "snapshot make --expire 7d -o json /d a", `"name": "a", "path": "/d"`, `"expires"`)
-	s.run(exitFailure, "snapshot make /d a", "eggs: /d: a: the directory already has a snapshot of this name")
-	s.run(exitOK, "snapshot hold /d a")
-	s.run(exitPermission, "snapshot remove /d a", "eggs: /d: a: the snapshot is held")
+	s.run(cli.ExitOK, "snapshot list -o json", `"snapshots": [], "schedules": []`)
+	s.run(cli.ExitOK, "mkdir /d /d/sub /d2")
+	s.run(cli.ExitOK, "ln -s .. /d/up")
+	s.run(cli.ExitNotFound, "snapshot list /no", "/no: does not exist")
+	s.run(cli.ExitNotFound, "snapshot make /no a", "/no: does not exist")
+	s.run(cli.ExitUsage, "snapshot make /d 1h", `bad snapshot name "1h": it must begin with a letter`)
+	s.run(cli.ExitUsage, "snapshot make --expire 0 /d a", "must be a positive duration")
+	s.run(cli.ExitFailure, "snapshot make /d daily-20260101-0000", "/d: daily-20260101-0000: names of this form are")
+	s.run(cli.ExitOK, "snapshot make --expire 7d -o json /d a", `"name": "a", "path": "/d"`, `"expires"`)
+	s.run(cli.ExitFailure, "snapshot make /d a", "eggs: /d: a: the directory already has a snapshot of this name")
+	s.run(cli.ExitOK, "snapshot hold /d a")
+	s.run(cli.ExitPermission, "snapshot remove /d a", "eggs: /d: a: the snapshot is held")
 	for _, dir := range []string{"", "/d", "/d/sub", "/d/gone", "/d/up/d"} {
-		s.run(exitOK, "snapshot list "+dir, "held (cluster) /d")
+		s.run(cli.ExitOK, "snapshot list "+dir, "held (cluster) /d")
 	}
-	s.run(exitOK, "snapshot list /d2", "there are no named snapshots")
-	s.run(exitOK, "snapshot hold --undo /d a")
+	s.run(cli.ExitOK, "snapshot list /d2", "there are no named snapshots")
+	s.run(cli.ExitOK, "snapshot hold --undo /d a")
 	for _, dir := range []string{"/d/sub", "/d/gone", "/d/up"} {
-		s.run(exitNotFound, "snapshot remove "+dir+" a", "the snapshot a belongs to /d, not to this directory")
+		s.run(cli.ExitNotFound, "snapshot remove "+dir+" a", "the snapshot a belongs to /d, not to this directory")
 	}
 
 	ann, reader := s.withNewKey("ann", "--role client"), s.withNewKey("bob", "--role reader")
-	ann.run(exitOK, "snapshot make /d mine")
-	ann.run(exitPermission, "snapshot remove /d a", "/d: a: the snapshot belongs to the cluster key")
-	ann.run(exitPermission, "snapshot schedule /d daily=1", "eggs: /d: ")
-	reader.run(exitOK, "snapshot list", "- - ann /d")
-	reader.run(exitOK, "ls --at mine /d", "sub up")
-	reader.run(exitPermission, "snapshot make /d b", "eggs: /d: ")
-	ann.run(exitPartly, "snapshot remove /d mine no", "mine of /d is removed", "/d: there is no snapshot no")
+	ann.run(cli.ExitOK, "snapshot make /d mine")
+	ann.run(cli.ExitPermission, "snapshot remove /d a", "/d: a: the snapshot belongs to the cluster key")
+	ann.run(cli.ExitPermission, "snapshot schedule /d daily=1", "eggs: /d: ")
+	reader.run(cli.ExitOK, "snapshot list", "- - ann /d")
+	reader.run(cli.ExitOK, "ls --at mine /d", "sub up")
+	reader.run(cli.ExitPermission, "snapshot make /d b", "eggs: /d: ")
+	ann.run(cli.ExitPartly, "snapshot remove /d mine no", "mine of /d is removed", "/d: there is no snapshot no")
 
-	s.run(exitOK, "volume make /d/v")
-	s.run(exitOK, "snapshot make /d outer")
+	s.run(cli.ExitOK, "volume make /d/v")
+	s.run(cli.ExitOK, "snapshot make /d outer")
 	tenant := s.withNewKey("tenant", "--role client --volume /d/v")
-	tenant.run(exitOK, "mkdir /x /x/y")
-	tenant.run(exitOK, "snapshot make /x a")
-	tenant.run(exitOK, "snapshot make / whole")
-	tenant.run(exitOK, "rm -r /x")
-	tenant.run(exitOK, "snapshot list", "DIRECTORY whole", "tenant / a", "tenant /x (removed")
-	tenant.run(exitOK, "ls --at a /x", "y")
-	tenant.run(exitOK, "ls --at whole /../x", "y")
-	tenant.run(exitNotFound, "ls --at outer /", "/: there is no snapshot outer")
-	tenant.run(exitOK, "snapshot remove /x a")
+	tenant.run(cli.ExitOK, "mkdir /x /x/y")
+	tenant.run(cli.ExitOK, "snapshot make /x a")
+	tenant.run(cli.ExitOK, "snapshot make / whole")
+	tenant.run(cli.ExitOK, "rm -r /x")
+	tenant.run(cli.ExitOK, "snapshot list", "DIRECTORY whole", "tenant / a", "tenant /x (removed")
+	tenant.run(cli.ExitOK, "ls --at a /x", "y")
+	tenant.run(cli.ExitOK, "ls --at whole /../x", "y")
+	tenant.run(cli.ExitNotFound, "ls --at outer /", "/: there is no snapshot outer")
+	tenant.run(cli.ExitOK, "snapshot remove /x a")
 
-	s.run(exitUsage, "snapshot schedule /d daily=0", "at least 1")
-	s.run(exitUsage, "snapshot schedule /d daily=1 none", "or only none")
-	s.run(exitUsage, "snapshot schedule /d daily=1 daily=2", "given twice")
-	s.run(exitFailure, "snapshot schedule /d daily=513", "/d: the schedule keeps 513 snapshots, and the limit is 512")
-	s.run(exitOK, "snapshot schedule /d weekly=8 daily=30")
-	s.run(exitOK, "snapshot list /d", "SCHEDULE LAST NEXT DIRECTORY daily=30", "weekly=8")
-	s.run(exitNotFound, "snapshot schedule /d/sub none", "/d/sub: the directory has no schedule")
-	s.run(exitOK, "snapshot schedule /d none", "existing snapshots stay")
+	s.run(cli.ExitUsage, "snapshot schedule /d daily=0", "at least 1")
+	s.run(cli.ExitUsage, "snapshot schedule /d daily=1 none", "or only none")
+	s.run(cli.ExitUsage, "snapshot schedule /d daily=1 daily=2", "given twice")
+	s.run(cli.ExitFailure, "snapshot schedule /d daily=513", "/d: the schedule keeps 513 snapshots, and the limit is 512")
+	s.run(cli.ExitOK, "snapshot schedule /d weekly=8 daily=30")
+	s.run(cli.ExitOK, "snapshot list /d", "SCHEDULE LAST NEXT DIRECTORY daily=30", "weekly=8")
+	s.run(cli.ExitNotFound, "snapshot schedule /d/sub none", "/d/sub: the directory has no schedule")
+	s.run(cli.ExitOK, "snapshot schedule /d none", "existing snapshots stay")
 }
 
 // TestSnapshotOfDisplacedDirectory: whatever a client does to the path of a root, its snapshots and its schedule can
@@ -94,34 +98,34 @@ func TestSnapshotOfDisplacedDirectory(t *testing.T) {
 	fsys := eggsfs.New(s.c)
 	create := func(text string) string {
 		require.NoError(t, errors.Join(fsys.MkdirAll("p/d", 0o755), fsys.WriteFile("p/d/f", []byte(text), 0o644)))
-		s.run(exitOK, "snapshot make /p/d a")
-		s.run(exitOK, "snapshot schedule /p/d weekly=1")
+		s.run(cli.ExitOK, "snapshot make /p/d a")
+		s.run(cli.ExitOK, "snapshot schedule /p/d weekly=1")
 		return s.idPath("/p/d")
 	}
 	first := create("first")
-	s.run(exitOK, "mv /p /q")
-	s.run(exitOK, "cat --at a /q/d/f", "first")
-	s.run(exitNotFound, "cat --at a /p/d/f", `"/q/d" has one`)
-	s.run(exitOK, "mv /q /p")
-	s.run(exitOK, "rm -r /p")
-	s.run(exitPermission, "gc --now --yes /p", "the snapshot ", "named snapshots retain some of it")
-	s.run(exitOK, "snapshot list /p", "/p/d (removed, "+first+")", "suspended")
-	s.run(exitOK, "ln -s elsewhere /p")
-	s.run(exitOK, "cat --at a /p/d/f", "first")
-	s.run(exitOK, "rm /p")
+	s.run(cli.ExitOK, "mv /p /q")
+	s.run(cli.ExitOK, "cat --at a /q/d/f", "first")
+	s.run(cli.ExitNotFound, "cat --at a /p/d/f", `"/q/d" has one`)
+	s.run(cli.ExitOK, "mv /q /p")
+	s.run(cli.ExitOK, "rm -r /p")
+	s.run(cli.ExitPermission, "gc --now --yes /p", "the snapshot ", "named snapshots retain some of it")
+	s.run(cli.ExitOK, "snapshot list /p", "/p/d (removed, "+first+")", "suspended")
+	s.run(cli.ExitOK, "ln -s elsewhere /p")
+	s.run(cli.ExitOK, "cat --at a /p/d/f", "first")
+	s.run(cli.ExitOK, "rm /p")
 
 	second := create("second")
 	for _, line := range []string{"cat --at a /p/d/f", "snapshot remove /p/d a", "snapshot schedule /p/d none"} {
-		s.run(exitFailure, line, first+" (removed", second+" (existing")
+		s.run(cli.ExitFailure, line, first+" (removed", second+" (existing")
 	}
-	s.run(exitOK, "cat --at a "+first+"/f "+second+"/f", "firstsecond")
-	s.run(exitOK, "snapshot hold "+first+" a")
-	s.run(exitOK, "snapshot remove "+second+" a")
-	s.run(exitOK, "snapshot schedule "+first+" none")
-	s.run(exitOK, "snapshot hold --undo /p/d a")
-	s.run(exitOK, "snapshot remove /p/d a")
-	s.run(exitOK, "rm -r /p")
-	s.run(exitOK, "snapshot schedule /p/d none")
+	s.run(cli.ExitOK, "cat --at a "+first+"/f "+second+"/f", "firstsecond")
+	s.run(cli.ExitOK, "snapshot hold "+first+" a")
+	s.run(cli.ExitOK, "snapshot remove "+second+" a")
+	s.run(cli.ExitOK, "snapshot schedule "+first+" none")
+	s.run(cli.ExitOK, "snapshot hold --undo /p/d a")
+	s.run(cli.ExitOK, "snapshot remove /p/d a")
+	s.run(cli.ExitOK, "rm -r /p")
+	s.run(cli.ExitOK, "snapshot schedule /p/d none")
 }
 
 // TestReadAtSnapshot: the reading commands take a name, and symlinks keep their meaning but never lead out.
@@ -134,31 +138,31 @@ func TestReadAtSnapshot(t *testing.T) {
 		fsys.Symlink("/p/d/sub", "p/d/abs"), fsys.Symlink("../d/sub/f", "p/d/rel"), fsys.Symlink("p/d", "alias"),
 		fsys.Symlink("/alias/sub", "p/d/back"), fsys.Symlink("/other", "p/d/out"),
 	))
-	s.run(exitOK, "snapshot make /p/d a")
-	s.run(exitOK, "snapshot make /other a")
+	s.run(cli.ExitOK, "snapshot make /p/d a")
+	s.run(cli.ExitOK, "snapshot make /other a")
 	require.NoError(t, errors.Join(fsys.RemoveAll("p/d/sub"), fsys.Symlink("/other", "p/d/sub")))
-	s.run(exitOK, "cat --at a /p/d/sub/f /p/d/abs/f /p/d/rel /alias/back/g /p/d/abs/../rel /other/f", "oldoldoldoldoldx")
-	s.run(exitNotFound, "cat --at a /p/d/out/f", `/p/d/out/f: does not exist: it leads out of the snapshot a of "/p/d"`)
-	s.run(exitNotFound, "get -r --at a /p/d/out "+local, "it leads out of the snapshot")
-	s.run(exitNotFound, "ls --at a /p", "/p: there is no snapshot a of it or of a directory above it")
-	s.run(exitOK, "ls --at a /alias", "abs back out rel sub")
-	s.run(exitOK, "stat --at a /p/d/sub/f /p/d", "links 2 ", "mode 0640", "size 3")
-	s.run(exitOK, "find /p/d /other -at a -name g", "/p/d/sub/g")
-	s.run(exitUsage, "ls --at a/b /p", "bad snapshot name")
-	s.run(exitUsage, "undelete --at a /p/d/sub", "use 'eggs snapshot restore'")
-	s.run(exitFailure, "get --at a /p/d/rel /other/f "+local, "are in different snapshots")
+	s.run(cli.ExitOK, "cat --at a /p/d/sub/f /p/d/abs/f /p/d/rel /alias/back/g /p/d/abs/../rel /other/f", "oldoldoldoldoldx")
+	s.run(cli.ExitNotFound, "cat --at a /p/d/out/f", `/p/d/out/f: does not exist: it leads out of the snapshot a of "/p/d"`)
+	s.run(cli.ExitNotFound, "get -r --at a /p/d/out "+local, "it leads out of the snapshot")
+	s.run(cli.ExitNotFound, "ls --at a /p", "/p: there is no snapshot a of it or of a directory above it")
+	s.run(cli.ExitOK, "ls --at a /alias", "abs back out rel sub")
+	s.run(cli.ExitOK, "stat --at a /p/d/sub/f /p/d", "links 2 ", "mode 0640", "size 3")
+	s.run(cli.ExitOK, "find /p/d /other -at a -name g", "/p/d/sub/g")
+	s.run(cli.ExitUsage, "ls --at a/b /p", "bad snapshot name")
+	s.run(cli.ExitUsage, "undelete --at a /p/d/sub", "use 'eggs snapshot restore'")
+	s.run(cli.ExitFailure, "get --at a /p/d/rel /other/f "+local, "are in different snapshots")
 
-	s.run(exitOK, "get -r --at a --preserve --verify /p/d/sub "+local)
+	s.run(cli.ExitOK, "get -r --at a --preserve --verify /p/d/sub "+local)
 	f, err := os.Stat(filepath.Join(local, "sub/f"))
 	require.NoError(t, err)
 	if g, err := os.Stat(filepath.Join(local, "sub/g")); err != nil || !os.SameFile(f, g) {
 		t.Errorf("get has separated the hard links: %v", err)
 	}
-	s.run(exitOK, "cp -r --at a --preserve --verify /p/d /p/d/copy")
-	s.run(exitOK, "stat /p/d/copy/sub/f", "links 2 ", "size 3")
-	s.run(exitOK, "cp --at a /other/f /other/f")
-	s.run(exitOK, "cp --at 0s /other/f /g")
-	s.run(exitOK, "cat /p/d/copy/sub/g /g", "oldx")
+	s.run(cli.ExitOK, "cp -r --at a --preserve --verify /p/d /p/d/copy")
+	s.run(cli.ExitOK, "stat /p/d/copy/sub/f", "links 2 ", "size 3")
+	s.run(cli.ExitOK, "cp --at a /other/f /other/f")
+	s.run(cli.ExitOK, "cp --at 0s /other/f /g")
+	s.run(cli.ExitOK, "cat /p/d/copy/sub/g /g", "oldx")
 }
 
 // removingTree removes its snapshot after the first listing.
@@ -176,35 +180,41 @@ func (r removingTree) ReadDir(ctx context.Context, dir eggs.InodeID, after uint6
 
 // TestSnapshotRemovedDuringWalk: get and find skip what is deleted meanwhile, but fail if that is their snapshot.
 func TestSnapshotRemovedDuringWalk(t *testing.T) {
-	s, ctx := newCommandScript(t), t.Context()
-	fsys := eggsfs.New(s.c)
+	c, ctx := memcluster.New(t, memcluster.Config{}).Client(), t.Context()
+	fsys := eggsfs.New(c)
 	for name, walk := range map[string]func(tree client.API) error{
 		"get": func(tree client.API) error {
 			get, err := transfer.NewGet(eggsfs.NewView(tree), tree, []string{"/d"}, t.TempDir(), true)
 			require.NoError(t, err)
-			_, err = (&options{quiet: true}).runCopy(ctx, copyFlags{}, 1, get.Run)
+			_, err = runCopy(ctx, &cli.Options{Quiet: true}, copyFlags{}, 1, get.Run)
 			return err
 		},
 		"find": func(tree client.API) error {
 			f := &finder{tests: &findTests{maxDepth: 9}}
-			work, failed := failuresIn(ctx)
+			work, failed := cli.FailuresIn(ctx)
 			f.failed = failed
 			f.walk(work, slices.Values([]treewalk.Dir{{View: tree, ID: client.RootOf(tree), Path: "/d"}}))
-			return failed.end(work, 1, nil)
+			return failed.End(work, 1, nil)
 		},
 	} {
 		require.NoError(t, errors.Join(fsys.MkdirAll("d/sub", 0o755), fsys.WriteFile("d/f", []byte("x"), 0o644)))
-		s.run(exitOK, "snapshot make /d a")
-		s.run(exitOK, "rm -r /d")
-		tree, err := s.c.AtSnapshot(ctx, "/d", "a")
+		dir, err := c.Walk(ctx, "/d")
 		require.NoError(t, err)
-		out := captureOutput(t, func() {
+		snapshot, err := c.MakeSnapshot(ctx, dir.ID, "a", client.SnapshotOptions{})
+		require.NoError(t, err)
+		require.NoError(t, remove(fsys, "/d", true))
+		tree, err := c.AtSnapshot(ctx, "/d", "a")
+		require.NoError(t, err)
+		out := clitest.CaptureOutput(t, func() {
 			err = walk(removingTree{tree, sync.OnceFunc(func() {
-				s.run(exitOK, "snapshot remove /d a")
-				s.run(exitOK, "gc --now --yes /d")
+				require.NoError(t, c.RemoveSnapshot(ctx, snapshot))
+				purge := gc.NewCollector(gc.Config{Client: c}).NewPurge()
+				defer purge.Close()
+				_, err := purge.Collect(ctx, eggs.Root, "d")
+				require.NoError(t, err)
 			})})
 		})
-		if !errors.Is(err, client.ErrSnapshotRemoved) || exitCode(err) != exitFailure {
+		if !errors.Is(err, client.ErrSnapshotRemoved) || cli.ExitCode(err) != cli.ExitFailure {
 			t.Errorf("%s: %v; it printed %s", name, err, out)
 		}
 	}

@@ -11,25 +11,17 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
 
-func write(t *testing.T, c *client.Client, dir eggs.InodeID, name, text string) {
-	t.Helper()
-	w, err := c.Create(t.Context(), dir, name, client.CreateOptions{Mode: 0o644})
-	require.NoError(t, err)
-	_, err = w.Write([]byte(text))
-	require.NoError(t, err)
-	_, err = w.Close(t.Context())
-	require.NoError(t, err)
-}
-
 // versionsAt returns what snapshots lists for a path.
 func versionsAt(ctx context.Context, c *client.Client, p string) (all []versionItem, err error) {
-	err = new(options).listVersions(ctx, clusterTree(c), []string{p}, false, func(items iter.Seq[versionItem], _ []string) error {
+	err = listVersions(ctx, new(cli.Options), cli.ClusterTree(c), []string{p}, false, func(items iter.Seq[versionItem], _ []string) error {
 		all = slices.Collect(items)
 		return nil
 	})
@@ -48,12 +40,12 @@ func nextMillisecond() {
 func TestSnapshotsAndUndelete(t *testing.T) {
 	ctx := t.Context()
 	c := memcluster.New(t, memcluster.Config{}).Client()
-	write(t, c, eggs.Root, "f", "first")
+	clitest.Write(t, c, eggs.Root, "f", "first")
 	nextMillisecond()
-	write(t, c, eggs.Root, "f", "second")
+	clitest.Write(t, c, eggs.Root, "f", "second")
 	nextMillisecond()
 	for _, name := range []string{"g", "h"} {
-		write(t, c, eggs.Root, name, name)
+		clitest.Write(t, c, eggs.Root, name, name)
 		require.NoError(t, c.Unlink(ctx, eggs.Root, name, 0))
 	}
 
@@ -62,35 +54,35 @@ func TestSnapshotsAndUndelete(t *testing.T) {
 		t.Fatalf("%+v %v", items, err)
 	}
 	for _, i := range items {
-		var at timeFlag
-		require.NoError(t, at.Set(formatChangeTime(&i.Since)))
-		a, err := c.At(at.time).Walk(ctx, "/f")
+		var at cli.TimeFlag
+		require.NoError(t, at.Set(cli.FormatChangeTime(&i.Since)))
+		a, err := c.At(at.Time).Walk(ctx, "/f")
 		if err != nil || a.ID.String() != i.ID {
-			t.Errorf("--at %s shows %v, %v; want %s", formatChangeTime(&i.Since), a.ID, err, i.ID)
+			t.Errorf("--at %s shows %v, %v; want %s", cli.FormatChangeTime(&i.Since), a.ID, err, i.ID)
 		}
 	}
 	if items, err = versionsAt(ctx, c, "/"); err != nil || len(items) != 3 || items[1].State != "deleted" {
 		t.Fatalf("%+v %v", items, err)
 	}
 	_, err = versionsAt(ctx, c, "/never")
-	if report(err) != exitNotFound {
+	if cli.Report(err) != cli.ExitNotFound {
 		t.Errorf("a name that never was: %v", err)
 	}
 
-	o := &options{quiet: true, output: "json"}
+	o := &cli.Options{Quiet: true, Output: "json"}
 	for _, x := range []struct {
 		say   string
 		paths []string
 		r     undelete.Options
 		want  int
 	}{
-		{"one of two never was", []string{"/g", "/never"}, undelete.Options{DryRun: true}, exitPartly},
-		{"it never was", []string{"/never"}, undelete.Options{}, exitNotFound},
-		{"the name is taken", []string{"/f"}, undelete.Options{}, exitFailure},
-		{"all is back", []string{"/g", "/h"}, undelete.Options{}, exitOK},
-		{"it is there already", []string{"/g"}, undelete.Options{}, exitOK},
+		{"one of two never was", []string{"/g", "/never"}, undelete.Options{DryRun: true}, cli.ExitPartly},
+		{"it never was", []string{"/never"}, undelete.Options{}, cli.ExitNotFound},
+		{"the name is taken", []string{"/f"}, undelete.Options{}, cli.ExitFailure},
+		{"all is back", []string{"/g", "/h"}, undelete.Options{}, cli.ExitOK},
+		{"it is there already", []string{"/g"}, undelete.Options{}, cli.ExitOK},
 	} {
-		if got := report(o.undelete(ctx, clusterTree(c), x.paths, x.r, "")); got != x.want {
+		if got := cli.Report(undeletePaths(ctx, o, cli.ClusterTree(c), x.paths, x.r, "")); got != x.want {
 			t.Errorf("%s: exit code %d, want %d", x.say, got, x.want)
 		}
 	}
@@ -100,8 +92,8 @@ func TestSnapshotsAndUndelete(t *testing.T) {
 func TestUndeleteOfWhatIsThere(t *testing.T) {
 	c := releases(t)
 	var err error
-	got := capture(t, func() {
-		err = (&options{}).undelete(t.Context(), clusterTree(c), []string{"/releases", "/releases/notes"}, undelete.Options{}, "")
+	got := clitest.Capture(t, func() {
+		err = undeletePaths(t.Context(), &cli.Options{}, cli.ClusterTree(c), []string{"/releases", "/releases/notes"}, undelete.Options{}, "")
 	}, &os.Stderr)
 	want := "/releases is there already; -r restores its deleted entries\n/releases/notes is there already\n" +
 		"0 entries restored\n"
@@ -134,7 +126,7 @@ func TestSnapshotsInRemovedDirectory(t *testing.T) {
 		}
 	}
 	for _, p := range []string{"/releases/never", "/releases/never/f", "/releases/notes/f"} {
-		if _, err := versionsAt(t.Context(), c, p); exitCode(err) != exitNotFound {
+		if _, err := versionsAt(t.Context(), c, p); cli.ExitCode(err) != cli.ExitNotFound {
 			t.Errorf("eggs snapshots %s: %v", p, err)
 		}
 	}
@@ -143,7 +135,7 @@ func TestSnapshotsInRemovedDirectory(t *testing.T) {
 		t.Errorf("of the directory that had the name before is shown %+v %v", items, err)
 	}
 	require.NoError(t, c.Rmdir(t.Context(), eggs.Root, "releases"))
-	write(t, c, eggs.Root, "releases", "a file has the name now")
+	clitest.Write(t, c, eggs.Root, "releases", "a file has the name now")
 	if items, err := versionsAt(t.Context(), c, "/releases/notes"); err != nil || len(items) != 1 {
 		t.Errorf("%+v %v", items, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/client/history"
 	"eggsfs/internal/display"
 	"eggsfs/internal/model/auth"
@@ -40,7 +41,7 @@ func (a *actorItem) cells() string {
 	if a.UID != nil {
 		user = fmt.Sprint(*a.UID)
 	}
-	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", cmp.Or(quoted(a.KeyName), a.KeyID, "(cluster key)"),
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", cmp.Or(cli.Quoted(a.KeyName), a.KeyID, "(cluster key)"),
 		display.Cell(a.Host), user, display.Cell(a.Program), display.Cell(a.Job))
 }
 
@@ -55,4 +56,6 @@ func (i versionItem) withActor(v history.Item, keys map[uint64]string) versionIt
 	return i
 }
 
-func (i versionItem) actorCells() string { return formatChangeTime(i.Until) + "\t" + i.Actor.cells() }
+func (i versionItem) actorCells() string {
+	return cli.FormatChangeTime(i.Until) + "\t" + i.Actor.cells()
+}

@@ -7,19 +7,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 )
 
-func statCommand(o *options) *cobra.Command {
-	var at atFlag
+func statCommand(o *cli.Options) *cobra.Command {
+	var at cli.AtFlag
 	cmd := &cobra.Command{
-		Use: "stat PATH…", Short: "show the attributes of a file or directory", Args: args(cobra.MinimumNArgs(1)),
+		Use: "stat PATH…", Short: "show the attributes of a file or directory", Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: `stat shows attributes, and for a directory its usage and quotas. With --at it shows neither of
 those. A named snapshot has the attributes of its instant, a past time the present ones.
 
-` + atHelp + "\n\n" + exitCodes,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+` + cli.AtHelp + "\n\n" + cli.ExitCodes,
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			for _, p := range paths {
-				_, p, a, err := at.walkTo(ctx, c, p)
+				_, p, a, err := at.WalkTo(ctx, c, p)
 				if err != nil {
 					return err
 				}
@@ -30,7 +31,7 @@ those. A named snapshot has the attributes of its instant, a past time the prese
 				if a.Volume != 0 {
 					i.Volume = a.Volume.String()
 				}
-				if a.ID.IsDir() && at == (atFlag{}) {
+				if a.ID.IsDir() && at == (cli.AtFlag{}) {
 					i.Usage = &usageLine{a.Usage.Bytes, a.Usage.Files, a.Usage.Directories}
 					if i.Quotas, err = quotasOf(ctx, c, p, a.ID); err != nil {
 						return err
@@ -43,16 +44,16 @@ those. A named snapshot has the attributes of its instant, a past time the prese
 			return nil
 		}),
 	}
-	at.addFlag(cmd.Flags())
+	at.AddFlag(cmd.Flags())
 	return cmd
 }
 
-func printStat(o *options, i item, a client.Attr) error {
-	if o.json() {
-		return printJSON(i)
+func printStat(o *cli.Options, i item, a client.Attr) error {
+	if o.JSON() {
+		return cli.PrintJSON(i)
 	}
-	w := newTable(stdout, "")
-	fmt.Fprintf(w, "path\t%s\nkind\t%s\nid\t%s\nshard\t%d\n", printed(i.Name), i.Kind, i.ID, i.Shard)
+	w := cli.NewTable(cli.Stdout, "")
+	fmt.Fprintf(w, "path\t%s\nkind\t%s\nid\t%s\nshard\t%d\n", cli.Printed(i.Name), i.Kind, i.ID, i.Shard)
 	fmt.Fprintf(w, "inode\t%d\n", i.Ino)
 	if i.Links != 0 {
 		fmt.Fprintf(w, "links\t%d\n", i.Links)
@@ -67,7 +68,7 @@ func printStat(o *options, i item, a client.Attr) error {
 		fmt.Fprintf(w, "volume\t%s\n", i.Volume)
 	}
 	if i.Symlink != "" {
-		fmt.Fprintf(w, "target\t%s\n", printed(i.Symlink))
+		fmt.Fprintf(w, "target\t%s\n", cli.Printed(i.Symlink))
 	}
 	fmt.Fprintf(w, "mode\t%s (%s)\nuid, gid\t%d, %d\n", i.Mode, modeString(i), i.UID, i.GID)
 	if !a.ID.IsDir() {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
@@ -20,11 +21,11 @@ import (
 	"eggsfs/wire"
 )
 
-func statusCommand(o *options) *cobra.Command {
+func statusCommand(o *cli.Options) *cobra.Command {
 	var exit bool
 	var notify notifyFlags
 	cmd := &cobra.Command{
-		Use: "status", Short: "show the cluster's health and problems", Args: args(cobra.NoArgs),
+		Use: "status", Short: "show the cluster's health and problems", Args: cli.Args(cobra.NoArgs),
 		Long: `status queries every node and reports the cluster as healthy, degraded (everything works,
 but with reduced fault tolerance) or unavailable (some operations fail). It lists each problem
 and what is being done about it. It also counts the files that are lost, unavailable,
@@ -42,7 +43,7 @@ and says how to restore them. With a key, -o json omits them.
 ` + notifyHelp + `
 
 With --exit-code: 0 healthy, 1 degraded, 2 unavailable.
-Otherwise: ` + exitCodes,
+Otherwise: ` + cli.ExitCodes,
 		Example: `  eggs status
   eggs status --notify 'mail -s eggsfs root' --state ~/eggs-alert.json     from cron
   eggs status --notify-config /etc/eggsfs/alert.conf                       test the timer's settings`,
@@ -50,36 +51,37 @@ Otherwise: ` + exitCodes,
 			if given := cmd.Flags().Changed; notify.requested(given) {
 				return notify.run(cmd.Context(), o, given)
 			}
-			return clientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
+			return cli.ClientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
 				return showStatus(ctx, o, c, exit)
-			}).connectedBy(o.openFailFast)(cmd, a)
+			}).ConnectedBy(o.OpenFailFast)(cmd, a)
 		},
 	}
 	cmd.Flags().BoolVar(&exit, "exit-code", false, "exit with 0 if healthy, 1 if degraded, 2 if unavailable")
 	notify.add(cmd.Flags())
 	var keyFlags []string // a monitor must not take the state of a mount for that of the cluster
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { keyFlags = append(keyFlags, f.Name) })
-	return o.throughMount(cmd, o.statusOfMounts, keyFlags...)
+	onMounts := func(cmd *cobra.Command, _ []string) error { return statusOfMounts(o, cmd) }
+	return o.ThroughMount(cmd, onMounts, keyFlags...)
 }
 
 // showStatus prints the status. With exit, the health is the exit code.
-func showStatus(ctx context.Context, o *options, c *client.Client, exit bool) error {
+func showStatus(ctx context.Context, o *cli.Options, c *client.Client, exit bool) error {
 	st, paths, err := fullStatus(ctx, c)
 	if err != nil {
 		return err
 	}
-	if o.json() {
-		err = printJSON(statusJSON(st, paths))
+	if o.JSON() {
+		err = cli.PrintJSON(statusJSON(st, paths))
 	} else {
-		err = printStatus(stdout, st, paths)
-		o.printOwnLosses(c)
+		err = printStatus(cli.Stdout, st, paths)
+		printOwnLosses(o, c)
 	}
 	if err == nil && exit {
 		switch st.Health {
 		case client.Degraded:
-			return codeError{1}
+			return cli.ExitWith(1)
 		case client.Unavailable:
-			return codeError{2}
+			return cli.ExitWith(2)
 		}
 	}
 	return err
@@ -229,7 +231,7 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 		fmt.Fprintf(out, "%d nodes speak protocol %d already; the cluster follows when all do\n", r.Next, r.Protocol+1)
 	}
 	fmt.Fprintln(out)
-	w := newTable(out, "NODE\tADDRESS\tSTATE\tLEADS\tHOLDS\tDISKS\tFREE\tMEMORY\tHOST")
+	w := cli.NewTable(out, "NODE\tADDRESS\tSTATE\tLEADS\tHOLDS\tDISKS\tFREE\tMEMORY\tHOST")
 	for _, n := range r.Nodes {
 		disks := fmt.Sprint(n.Disks)
 		if n.DisksBad > 0 {
@@ -239,7 +241,7 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 		if n.answers {
 			numbers = fmt.Sprintf("%d\t%s\t%s\t%s", n.Holds, disks, humanize.IBytes(n.Free), humanize.IBytes(n.Memory))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", n.ID, quoted(n.Address), n.State, n.Leads, numbers,
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", n.ID, cli.Quoted(n.Address), n.State, n.Leads, numbers,
 			display.Cell(n.Host))
 	}
 	if err := w.Flush(); err != nil {

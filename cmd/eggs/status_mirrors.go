@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 )
@@ -62,7 +63,7 @@ func printStatusMirrors(out io.Writer, st *client.ClusterStatus, paths map[uint6
 	fmt.Fprintf(out, "\n%s\n", health.MirrorsText(s))
 	mirrors, abandoned := health.MirrorRows(s, paths)
 	if len(mirrors) > 0 {
-		w := newTable(out, "REPLICA\tLAG\tMAX LAG\tSTATE")
+		w := cli.NewTable(out, "REPLICA\tLAG\tMAX LAG\tSTATE")
 		for _, r := range mirrors {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Replica, r.Lag, r.Limit, r.State)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -17,7 +18,7 @@ import (
 func TestStatusMirrors(t *testing.T) {
 	const hour = int64(time.Hour)
 	st := &client.ClusterStatus{Nodes: []*wire.NodeStatus{{}, {}}}
-	paths := map[uint64]string{1: "/dr/ann", 2: "/dr/bob", 3: hostile}
+	paths := map[uint64]string{1: "/dr/ann", 2: "/dr/bob", 3: clitest.Hostile}
 	var out strings.Builder
 	require.NoError(t, printStatus(&out, st, paths))
 	if strings.Contains(out.String(), "mirror") || statusMirrorsOf(st, paths) != nil {
@@ -28,13 +29,13 @@ func TestStatusMirrors(t *testing.T) {
 		Mirrors: []*wire.MirrorStatus{
 			{Volume: 1, LagNs: 3 * hour, MaxLagNs: hour, InRound: true, Failed: 2, Error: "no base"},
 			{Volume: 2, LagNs: 2 * hour},
-			{Volume: 3, Error: hostile},
+			{Volume: 3, Error: clitest.Hostile},
 		},
-		OldestAbandoned: []*wire.NamedSnapshot{{Root: 2, Name: "mirror-a-b", Time: 8 * hour}, {Root: 3, Name: hostile}},
+		OldestAbandoned: []*wire.NamedSnapshot{{Root: 2, Name: "mirror-a-b", Time: 8 * hour}, {Root: 3, Name: clitest.Hostile}},
 	}
 	out.Reset()
 	require.NoError(t, printStatus(&out, st, paths))
-	checkEscaped(t, "status", out.String())
+	clitest.CheckEscaped(t, "status", out.String())
 	text, err := json.Marshal(statusJSON(st, paths))
 	require.NoError(t, err)
 	got := strings.Join(strings.Fields(out.String()), " ") + string(text)

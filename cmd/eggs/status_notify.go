@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/alert"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
@@ -34,9 +35,9 @@ type notifyFlags struct{ command, config, state, ignore string }
 
 func (f *notifyFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.command, "notify", "", "shell `command` that gets the status on standard input")
-	flags.Var((*targetFlag)(&f.config), "notify-config",
+	flags.Var((*cli.TargetFlag)(&f.config), "notify-config",
 		"`file` that sets COMMAND, and optionally IGNORE, EGGS_CLUSTER and EGGS_KEY_FILE")
-	flags.Var((*targetFlag)(&f.state), "state", "`file` that remembers the problems between checks")
+	flags.Var((*cli.TargetFlag)(&f.state), "state", "`file` that remembers the problems between checks")
 	flags.StringVar(&f.ignore, "ignore", "", "`warnings` that cause no notification, separated by commas")
 }
 
@@ -45,7 +46,7 @@ func (f *notifyFlags) requested(given func(flag string) bool) bool {
 }
 
 // applyConfig reads the file of --notify-config, and sets what no flag has set.
-func (f *notifyFlags) applyConfig(o *options, given func(flag string) bool) error {
+func (f *notifyFlags) applyConfig(o *cli.Options, given func(flag string) bool) error {
 	c, err := alert.ReadConfig(f.config)
 	if err != nil {
 		return err
@@ -53,12 +54,12 @@ func (f *notifyFlags) applyConfig(o *options, given func(flag string) bool) erro
 	f.command = cmp.Or(f.command, c.Command)
 	f.ignore = cmp.Or(f.ignore, c.Ignore)
 	if c.Cluster != "" && !given("cluster") {
-		if err := (*addressesFlag)(&o.cluster).Set(c.Cluster); err != nil {
+		if err := (*cli.AddressesFlag)(&o.Cluster).Set(c.Cluster); err != nil {
 			return fmt.Errorf("%s: EGGS_CLUSTER: %w", f.config, err)
 		}
 	}
 	if c.KeyFile != "" && !given("key-file") {
-		o.keyFile, err = resolvePath(c.KeyFile, filepath.Dir(f.config))
+		o.KeyFile, err = cli.ResolvePath(c.KeyFile, filepath.Dir(f.config))
 	}
 	return err
 }
@@ -68,7 +69,7 @@ func (f *notifyFlags) ignored() []string {
 }
 
 // complete applies the settings file, and checks the result.
-func (f *notifyFlags) complete(o *options, given func(flag string) bool) error {
+func (f *notifyFlags) complete(o *cli.Options, given func(flag string) bool) error {
 	if f.config != "" {
 		if err := f.applyConfig(o, given); err != nil {
 			return fmt.Errorf("--notify-config: %w", err)
@@ -77,7 +78,7 @@ func (f *notifyFlags) complete(o *options, given func(flag string) bool) error {
 	switch {
 	case strings.TrimSpace(f.command) == "":
 		return errors.New("no command to notify with: give --notify, or set COMMAND in the file of --notify-config")
-	case o.json() || given("exit-code"):
+	case o.JSON() || given("exit-code"):
 		return errors.New("--notify can't be combined with --exit-code or --output json")
 	}
 	for _, code := range f.ignored() {
@@ -89,31 +90,31 @@ func (f *notifyFlags) complete(o *options, given func(flag string) bool) error {
 }
 
 // run checks the cluster once, and runs the command if a message is due.
-func (f *notifyFlags) run(ctx context.Context, o *options, given func(flag string) bool) error {
+func (f *notifyFlags) run(ctx context.Context, o *cli.Options, given func(flag string) bool) error {
 	if err := f.complete(o, given); err != nil {
-		return usageError{fmt.Errorf("status: %w", err)}
+		return cli.Usage(fmt.Errorf("status: %w", err))
 	}
-	o.quiet = true // cron would mail each line
+	o.Quiet = true // cron would mail each line
 	check, err := f.check(ctx, o)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case isUsage(err):
+	case cli.IsUsage(err):
 		return err
 	case err != nil: // also a revoked key, after which nothing would be monitored
 		check = alert.Check{
-			Problems: []*wire.Problem{{Code: "unreachable", What: "the cluster at " + o.cluster + " can't be checked"}},
-			Status:   userMessage(err) + "\n", Partial: true,
+			Problems: []*wire.Problem{{Code: "unreachable", What: "the cluster at " + o.Cluster + " can't be checked"}},
+			Status:   cli.UserMessage(err) + "\n", Partial: true,
 		}
 	}
 	check.Time = time.Now()
 	return alert.Notify(check, f.state, func(message string) error { return alert.Run(ctx, f.command, message) })
 }
 
-func (f *notifyFlags) check(ctx context.Context, o *options) (alert.Check, error) {
+func (f *notifyFlags) check(ctx context.Context, o *cli.Options) (alert.Check, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	c, err := o.openFailFast(ctx)
+	c, err := o.OpenFailFast(ctx)
 	if err != nil {
 		return alert.Check{}, err
 	}

@@ -64,12 +64,8 @@ func TestDisksOfDownNode(t *testing.T) {
 	}
 	var out strings.Builder
 	require.NoError(t, printDisks(&out, []diskRow{diskRowOf(t.Context(), membership.FromStatus(nil, st), f)}))
-	require.NoError(t, printStatus(&out, st, nil))
-	for _, want := range []string{
-		`not served - - - - sdc, ata-X\n /mnt/d2 its node does not answer`, "down 0 - - - -",
-	} {
-		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
-			t.Errorf("%q is not in\n%s", want, &out)
-		}
+	want := `not served - - - - sdc, ata-X\n /mnt/d2 its node does not answer`
+	if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+		t.Errorf("%q is not in\n%s", want, &out)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 )
@@ -27,11 +28,11 @@ type statusSnapshots struct {
 // statusRoot is the directory of a snapshot, a schedule or a replica. Its path is empty if it is removed or unknown.
 type statusRoot struct {
 	ID string `json:"id"`
-	pathField
+	cli.PathField
 }
 
 func statusRootOf(id uint64, paths map[uint64]string) statusRoot {
-	return statusRoot{eggs.InodeID(id).String(), fieldOf(paths[id])}
+	return statusRoot{eggs.InodeID(id).String(), cli.FieldOf(paths[id])}
 }
 
 type statusSnapshot struct {
@@ -82,7 +83,7 @@ func printStatusSnapshots(out io.Writer, st *client.ClusterStatus, paths map[uin
 	fmt.Fprintf(out, "\n%s\n", health.SnapshotsText(s))
 	newest, failing := health.SnapshotRows(s, paths)
 	if len(failing) > 0 {
-		w := newTable(out, "DIRECTORY\tSCHEDULE\tSTATE\tLAST SNAPSHOT")
+		w := cli.NewTable(out, "DIRECTORY\tSCHEDULE\tSTATE\tLAST SNAPSHOT")
 		for _, r := range failing {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Directory, r.Periods, r.State, r.Last)
 		}
@@ -97,7 +98,7 @@ func printStatusSnapshotRows(out io.Writer, title string, rows []health.Snapshot
 	if len(rows) == 0 {
 		return nil
 	}
-	w := newTable(out, title+"\tDIRECTORY\tCREATED")
+	w := cli.NewTable(out, title+"\tDIRECTORY\tCREATED")
 	for _, r := range rows {
 		fmt.Fprintf(w, "%s\t%s\t%s\n", r.Name, r.Directory, r.Created)
 	}

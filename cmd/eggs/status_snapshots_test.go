@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -17,7 +18,7 @@ import (
 func TestStatusSnapshots(t *testing.T) {
 	const hour = int64(time.Hour)
 	st := &client.ClusterStatus{Nodes: []*wire.NodeStatus{{}, {}}}
-	paths := map[uint64]string{1: "/data", 3: hostile}
+	paths := map[uint64]string{1: "/data", 3: clitest.Hostile}
 	var out strings.Builder
 	require.NoError(t, printStatus(&out, st, paths))
 	if strings.Contains(out.String(), "named snapshot") || statusSnapshotsOf(st, paths) != nil {
@@ -25,7 +26,7 @@ func TestStatusSnapshots(t *testing.T) {
 	}
 	st.Nodes[1].Snapshots = &wire.SnapshotSummary{
 		Time: 5 * hour, Count: 9, Oldest: hour, Schedules: 4, Overdue: 1, Suspended: 1, Paused: "a drill",
-		Newest: []*wire.NamedSnapshot{{Root: 1, Name: "run7", Time: 2 * hour}, {Root: 3, Name: hostile, Time: hour}},
+		Newest: []*wire.NamedSnapshot{{Root: 1, Name: "run7", Time: 2 * hour}, {Root: 3, Name: clitest.Hostile, Time: hour}},
 		Failing: []*wire.SnapshotSchedule{
 			{Root: 1, Periods: []*wire.ScheduledPeriod{{Name: "hourly", Keep: 24, Last: hour}, {Name: "daily", Keep: 7}}},
 			{Root: 2, Suspended: true, Periods: []*wire.ScheduledPeriod{{Name: "weekly", Keep: 8}}},
@@ -33,7 +34,7 @@ func TestStatusSnapshots(t *testing.T) {
 	}
 	out.Reset()
 	require.NoError(t, printStatus(&out, st, paths))
-	checkEscaped(t, "status", out.String())
+	clitest.CheckEscaped(t, "status", out.String())
 	data, removed := eggs.InodeID(1).String(), eggs.InodeID(2).String()
 	if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), "9 named snapshots, the oldest created "+
 		"4 h 0 min ago; 4 schedules, 1 overdue, 1 suspended; schedules and expiry are paused: a drill "+

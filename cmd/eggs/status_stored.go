@@ -7,6 +7,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
@@ -20,7 +21,7 @@ type statusStored struct {
 
 type statusStoredDir struct {
 	ID string `json:"id"`
-	pathField
+	cli.PathField
 	Stored    uint64 `json:"stored_bytes"`
 	MaxStored uint64 `json:"max_stored_bytes"`
 	Deleted   uint64 `json:"deleted_bytes"`
@@ -35,7 +36,7 @@ func statusStoredOf(st *client.ClusterStatus, paths map[uint64]string) *statusSt
 	s := &statusStored{Count: count}
 	for _, u := range fullest {
 		s.Fullest = append(s.Fullest, statusStoredDir{
-			ID: eggs.InodeID(u.Dir).String(), pathField: fieldOf(paths[u.Dir]),
+			ID: eggs.InodeID(u.Dir).String(), PathField: cli.FieldOf(paths[u.Dir]),
 			Stored: u.Stored, MaxStored: u.MaxStored, Deleted: u.Retained,
 		})
 	}
@@ -53,7 +54,7 @@ func printStatusStored(out io.Writer, st *client.ClusterStatus, paths map[uint64
 		fmt.Fprintf(out, "; these are the %d fullest", len(fullest))
 	}
 	fmt.Fprintln(out)
-	w := newTable(out, "DIRECTORY\tSTORED\tDELETED")
+	w := cli.NewTable(out, "DIRECTORY\tSTORED\tDELETED")
 	for _, u := range fullest {
 		fmt.Fprintf(w, "%s\t%s\t%s\n", health.StoredName(paths, u), display.BytesOfLimit(u.Stored, u.MaxStored),
 			humanize.IBytes(u.Retained))

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
@@ -20,7 +21,7 @@ type statusVolumes struct {
 // statusVolume is the usage of a volume, and its limits, of which 0 is none.
 type statusVolume struct {
 	ID string `json:"id"`
-	pathField
+	cli.PathField
 	Bytes     uint64 `json:"bytes"`
 	MaxBytes  uint64 `json:"max_bytes"`
 	Files     uint64 `json:"files"` // including directories
@@ -38,8 +39,9 @@ func statusVolumesOf(st *client.ClusterStatus) *statusVolumes {
 	s := &statusVolumes{Count: list.Count, NearLimit: list.NearLimit}
 	for _, v := range list.Volumes {
 		s.Fullest = append(s.Fullest, statusVolume{
-			ID: eggs.InodeID(v.Id).String(), pathField: fieldOf(string(v.Path)), Bytes: v.Bytes, MaxBytes: v.MaxBytes,
-			Files: v.Files, MaxFiles: v.MaxFiles, Stored: v.Stored, MaxStored: v.MaxStored,
+			ID: eggs.InodeID(v.Id).String(), PathField: cli.FieldOf(string(v.Path)), Bytes: v.Bytes,
+			MaxBytes: v.MaxBytes,
+			Files:    v.Files, MaxFiles: v.MaxFiles, Stored: v.Stored, MaxStored: v.MaxStored,
 		})
 	}
 	return s
@@ -52,7 +54,7 @@ func printStatusVolumes(out io.Writer, st *client.ClusterStatus) error {
 		return nil
 	}
 	fmt.Fprintf(out, "\n%s\n", health.VolumesText(list))
-	w := newTable(out, "VOLUME\tBYTES\tFILES\tSTORED")
+	w := cli.NewTable(out, "VOLUME\tBYTES\tFILES\tSTORED")
 	for _, v := range list.Volumes {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", health.VolumeName(v), display.BytesOfLimit(v.Bytes, v.MaxBytes),
 			display.CountOfLimit(v.Files, v.MaxFiles), display.BytesOfLimit(v.Stored, v.MaxStored))

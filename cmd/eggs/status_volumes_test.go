@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -21,11 +22,11 @@ func TestStatusVolumes(t *testing.T) {
 	}
 	st.Nodes[1].Volumes = &wire.VolumeList{Count: 2, NearLimit: 1, Volumes: []*wire.VolumeStatus{
 		{Id: 1, Path: []byte("/ann"), Bytes: 900, MaxBytes: 1000, Files: 3, MaxFiles: 4, Stored: 5, MaxStored: 10},
-		{Id: 2, Path: []byte(hostile)},
+		{Id: 2, Path: []byte(clitest.Hostile)},
 	}}
 	out.Reset()
 	require.NoError(t, printStatus(&out, st, nil))
-	checkEscaped(t, "status", out.String())
+	clitest.CheckEscaped(t, "status", out.String())
 	if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), "2 volumes, 1 at 90 % of a limit or more "+
 		"VOLUME BYTES FILES STORED /ann 900 B of 1000 B (90 %) 3 of 4 (75 %) 5 B of 10 B (50 %)") {
 		t.Errorf("status printed\n%s", &out)

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/testing/require"
 )
 
@@ -18,10 +19,10 @@ func TestLostOutput(t *testing.T) {
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	require.NoError(t, err)
 	defer full.Close()
-	was, out := os.Stdout, *stdout
-	defer func() { os.Stdout, *stdout = was, out }()
+	was, out := os.Stdout, *cli.Stdout
+	defer func() { os.Stdout, *cli.Stdout = was, out }()
 	for _, line := range []string{"version", "help", "ls --help", "completion bash"} {
-		os.Stdout, *stdout = full, output{}
+		os.Stdout, *cli.Stdout = full, cli.Output{}
 		if err := execute(t.Context(), strings.Fields(line)); !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("eggs %s: the output is lost, and the command returns %v", line, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/storecopy"
 	"eggsfs/internal/maintenance/storecopy/rclone"
@@ -24,9 +25,9 @@ const exitRefused = 3
 const storeExitCodes = `Exit codes: 0 ok, 1 failure, 2 usage, 3 refused until an operator decides,
 6 done, except for the paths that are listed.`
 
-func storeCommand(o *options) *cobra.Command {
+func storeCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "store", Short: "keep, verify and restore a copy in an object store", Args: args(cobra.NoArgs),
+		Use: "store", Short: "keep, verify and restore a copy in an object store", Args: cli.Args(cobra.NoArgs),
 		Long: `These commands keep a copy of a directory tree in an object store, with a manifest of names,
 checksums and attributes. eggs-rclone calls them with the settings of a job.
 
@@ -47,25 +48,25 @@ newer, which reads its own settings, and 512 MiB for temporary files.
 // storeError gives an error its exit code, which is that of eggs-rclone.
 func storeError(ctx context.Context, err error) error {
 	switch {
-	case err == nil || isUsage(err) || errors.As(err, new(partlyError)):
+	case err == nil || cli.IsUsage(err) || errors.As(err, new(cli.PartlyError)):
 		return err
 	case ctx.Err() != nil:
 		return errors.New("interrupted")
 	}
-	fmt.Fprintln(display.Stderr, "eggs:", userMessage(err))
+	fmt.Fprintln(display.Stderr, "eggs:", cli.UserMessage(err))
 	if errors.As(err, new(storecopy.Refusal)) {
-		return codeError{exitRefused}
+		return cli.ExitWith(exitRefused)
 	}
-	return codeError{exitFailure}
+	return cli.ExitWith(cli.ExitFailure)
 }
 
 // storeTempPrefix begins the name of a run's temporary directory.
 const storeTempPrefix = "eggs-store-"
 
 // withStore runs work on a store, and shows its progress. Its temporary files are below cfg.Temp, or $TMPDIR.
-func (o *options) withStore(ctx context.Context, cfg rclone.Config, work func(storecopy.Options) error) error {
+func withStore(ctx context.Context, o *cli.Options, cfg rclone.Config, work func(storecopy.Options) error) error {
 	if !regexp.MustCompile(`^/.|^([^-].*)?:.`).MatchString(cfg.Remote) {
-		return usageError{fmt.Errorf("%s is neither REMOTE:BUCKET/PREFIX nor an absolute path", quoted(cfg.Remote))}
+		return cli.Usage(fmt.Errorf("%s is neither REMOTE:BUCKET/PREFIX nor an absolute path", cli.Quoted(cfg.Remote)))
 	}
 	temp, err := os.MkdirTemp(cfg.Temp, storeTempPrefix)
 	if err != nil {
@@ -80,10 +81,11 @@ func (o *options) withStore(ctx context.Context, cfg rclone.Config, work func(st
 		return err
 	}
 	p := &storecopy.Progress{}
-	stop := logProgress(ctx, o, func(took time.Duration) string { return storeProgressLine(p, took) })
+	stop := cli.LogProgress(ctx, o, func(took time.Duration) string { return storeProgressLine(p, took) })
 	defer stop()
 	return work(storecopy.Options{
-		Store: store, Spill: spill.Config{Path: temp}, Progress: p, Problem: o.printStoreProblem,
+		Store: store, Spill: spill.Config{Path: temp}, Progress: p,
+		Problem: func(p string, err error) { printStoreProblem(o, p, err) },
 	})
 }
 
@@ -101,13 +103,13 @@ func storeProgressLine(p *storecopy.Progress, took time.Duration) string {
 }
 
 // printStoreProblem leaves errors to stdout, which keeps the first.
-func (o *options) printStoreProblem(p string, err error) {
-	if o.json() {
-		_ = printJSONLine(struct {
-			pathField
+func printStoreProblem(o *cli.Options, p string, err error) {
+	if o.JSON() {
+		_ = cli.PrintJSONLine(struct {
+			cli.PathField
 			Problem string `json:"problem"`
-		}{fieldOf(p), err.Error()})
+		}{cli.FieldOf(p), err.Error()})
 		return
 	}
-	fmt.Fprintf(stdout, "%s: %s\n", pathLabel(p, false), display.Line(err.Error()))
+	fmt.Fprintf(cli.Stdout, "%s: %s\n", cli.PathLabel(p, false), display.Line(err.Error()))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/storecopy"
@@ -23,32 +24,32 @@ import (
 // storeCheckpointEvery bounds the work that an interrupted run repeats. A checkpoint costs four calls of rclone.
 const storeCheckpointEvery = time.Minute
 
-func storeCopyCommand(o *options) *cobra.Command {
+func storeCopyCommand(o *cli.Options) *cobra.Command {
 	job := storecopy.Job{CheckpointEvery: storeCheckpointEvery, Transfers: rclone.Transfers()}
 	var stateDir string
 	cmd := &cobra.Command{
-		Use: "copy DIR STORE --job NAME", Short: "upload what has changed", Args: args(cobra.ExactArgs(2)),
+		Use: "copy DIR STORE --job NAME", Short: "upload what has changed", Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `copy creates a snapshot of DIR, and uploads its difference from the last one that was copied.
 A file that cannot be read or uploaded keeps its last copy, is listed, and is tried again by the
 next run. Until a run has uploaded everything, the store restores to the former snapshot.`,
 		Example: "  eggs store copy /data store:backups/data --job data",
 		PreRunE: func(*cobra.Command, []string) error {
 			if !regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$`).MatchString(job.Name) {
-				return usageError{errors.New("--job needs a name of up to 64 letters, digits, '_' and '-'")}
+				return cli.Usage(errors.New("--job needs a name of up to 64 letters, digits, '_' and '-'"))
 			}
 			if job.BatchFiles < 1 {
-				return usageError{errors.New("--batch-files must be at least 1")}
+				return cli.Usage(errors.New("--batch-files must be at least 1"))
 			}
 			if stateDir == "" {
 				stateDir = "/var/lib/eggs-rclone/" + job.Name
 			}
 			return nil
 		},
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			if err := describeStoreSource(ctx, c, a[0], &job); err != nil {
 				return err
 			}
-			return o.copyToStore(ctx, job, a[1], stateDir)
+			return copyToStore(ctx, o, job, a[1], stateDir)
 		}),
 	}
 	f := cmd.Flags()
@@ -68,7 +69,7 @@ next run. Until a run has uploaded everything, the store restores to the former 
 // describeStoreSource fills in what identifies the source of a job.
 func describeStoreSource(ctx context.Context, c *client.Client, dir string, job *storecopy.Job) (err error) {
 	job.Cluster, job.Source = c, path.Clean(dir)
-	if job.Root, err = existingDir(ctx, c, dir); err != nil {
+	if job.Root, err = cli.ExistingDir(ctx, c, dir); err != nil {
 		return err
 	}
 	if job.Host == "" {
@@ -86,7 +87,7 @@ func describeStoreSource(ctx context.Context, c *client.Client, dir string, job 
 	return err
 }
 
-func (o *options) copyToStore(ctx context.Context, job storecopy.Job, remote, stateDir string) error {
+func copyToStore(ctx context.Context, o *cli.Options, job storecopy.Job, remote, stateDir string) error {
 	defer syscall.Umask(syscall.Umask(0o077)) // a store that is a directory gets every user's files
 	lock, err := lockStoreJob(job.Name, stateDir)
 	if err != nil {
@@ -98,18 +99,18 @@ func (o *options) copyToStore(ctx context.Context, job storecopy.Job, remote, st
 		return fmt.Errorf("prepare the state directory: %w", err)
 	}
 	job.DeletionsFile = filepath.Join(plan, deletionsName)
-	job.Say = func(message string) { o.say("%s", display.Line(message)) }
+	job.Say = func(message string) { o.Say("%s", display.Line(message)) }
 	cfg := rclone.Config{Remote: remote, Temp: plan, Lock: lock, Writes: true}
-	return o.withStore(ctx, cfg, func(s storecopy.Options) error {
+	return withStore(ctx, o, cfg, func(s storecopy.Options) error {
 		s.BatchFiles = job.BatchFiles
 		job.Options = s
 		record, err := storecopy.Copy(ctx, job)
-		if err == nil && o.json() {
-			err = printJSONLine(record)
+		if err == nil && o.JSON() {
+			err = cli.PrintJSONLine(record)
 		}
 		if err == nil && record.Exceptions > 0 {
-			err = partlyError{fmt.Errorf("%s could not be copied: see %s/exceptions.txt. The next run tries again",
-				display.Count(record.Exceptions, "file"), s.Store)}
+			err = cli.Partly(fmt.Errorf("%s could not be copied: see %s/exceptions.txt. The next run tries again",
+				display.Count(record.Exceptions, "file"), s.Store))
 		}
 		return err
 	})

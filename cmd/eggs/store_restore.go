@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/storecopy"
@@ -16,17 +17,18 @@ import (
 	"eggsfs/internal/maintenance/storecopy/target"
 )
 
-func storeRestoreCommand(o *options) *cobra.Command {
+func storeRestoreCommand(o *cli.Options) *cobra.Command {
 	var local, skipDamaged bool
-	intoCluster := withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+	intoCluster := cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 		to, err := storeTargetAt(ctx, c, a[1])
 		if err != nil {
 			return err
 		}
-		return o.restoreFromStore(ctx, a[0], to, skipDamaged)
+		return restoreFromStore(ctx, o, a[0], to, skipDamaged)
 	})
 	cmd := &cobra.Command{
-		Use: "restore STORE DIR", Short: "restore a copy into a new or empty directory", Args: args(cobra.ExactArgs(2)),
+		Use: "restore STORE DIR", Short: "restore a copy into a new or empty directory",
+		Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `restore recreates the tree with its owners, modes, ACLs, extended attributes, times and links,
 and in a cluster with its policies and quotas. It does not need the source. It checks the whole
 manifest first, and each file before that gets its name. It prints a line for each path that is
@@ -42,7 +44,7 @@ repeat it with --skip-damaged.`,
 			}
 			to := &target.Local{Path: a[1]}
 			defer to.Close()
-			return o.restoreFromStore(cmd.Context(), a[0], to, skipDamaged)
+			return restoreFromStore(cmd.Context(), o, a[0], to, skipDamaged)
 		},
 	}
 	cmd.Flags().BoolVar(&local, "local", false, "DIR is on this machine, and no cluster is needed")
@@ -52,28 +54,28 @@ repeat it with --skip-damaged.`,
 
 func storeTargetAt(ctx context.Context, c *client.Client, p string) (to *target.Cluster, err error) {
 	to = &target.Cluster{Client: c, Path: p}
-	if to.Dir, err = existingDir(ctx, c, p); !errors.Is(err, eggs.NotExist) {
+	if to.Dir, err = cli.ExistingDir(ctx, c, p); !errors.Is(err, eggs.NotExist) {
 		return to, err
 	}
 	p = path.Clean(p)
 	to.Name = path.Base(p)
-	if to.Dir, err = existingDir(ctx, c, path.Dir(p)); err != nil {
+	if to.Dir, err = cli.ExistingDir(ctx, c, path.Dir(p)); err != nil {
 		return nil, err
 	}
-	return to, errorAt(p, fspath.CheckNewIn(ctx, c, to.Dir, to.Name))
+	return to, cli.ErrorAt(p, fspath.CheckNewIn(ctx, c, to.Dir, to.Name))
 }
 
-func (o *options) restoreFromStore(ctx context.Context, remote string, to target.Target, skipDamaged bool) error {
-	return o.withStore(ctx, rclone.Config{Remote: remote}, func(s storecopy.Options) error {
+func restoreFromStore(ctx context.Context, o *cli.Options, remote string, to target.Target, skipDamaged bool) error {
+	return withStore(ctx, o, rclone.Config{Remote: remote}, func(s storecopy.Options) error {
 		s.SkipDamaged = skipDamaged
 		report, err := storecopy.Restore(ctx, s, to)
 		if err != nil {
 			return err
 		}
-		err = o.printStoreReport("restored", report)
+		err = printStoreReport(o, "restored", report)
 		if report.Unfinished {
-			return partlyError{fmt.Errorf("%w. The directory is unfinished and private: put the objects back and "+
-				"repeat the command, or repeat it with --skip-damaged to do without them", err)}
+			return cli.Partly(fmt.Errorf("%w. The directory is unfinished and private: put the objects back and "+
+				"repeat the command, or repeat it with --skip-damaged to do without them", err))
 		}
 		return err
 	})

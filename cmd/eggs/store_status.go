@@ -7,20 +7,21 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/storecopy"
 	"eggsfs/internal/maintenance/storecopy/rclone"
 )
 
-func storeStatusCommand(o *options) *cobra.Command {
+func storeStatusCommand(o *cli.Options) *cobra.Command {
 	var maxHours uint
 	cmd := &cobra.Command{
-		Use: "status STORE", Short: "show the age of a copy", Args: args(cobra.ExactArgs(1)),
+		Use: "status STORE", Short: "show the age of a copy", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `status prints the record of a copy as JSON, with the age of the last snapshot of which all files
 were copied. It fails if there is none, or that is too old. It needs no cluster, and reads no
 file's object.`,
 		RunE: func(cmd *cobra.Command, a []string) error {
-			return o.withStore(cmd.Context(), rclone.Config{Remote: a[0]}, func(s storecopy.Options) error {
+			return withStore(cmd.Context(), o, rclone.Config{Remote: a[0]}, func(s storecopy.Options) error {
 				record, err := storecopy.ReadRecord(cmd.Context(), s.Store)
 				if err != nil {
 					return err
@@ -29,7 +30,7 @@ file's object.`,
 					return fmt.Errorf("%s has no complete copy", s.Store)
 				}
 				age := time.Since(record.AgesFrom())
-				err = printJSON(struct {
+				err = cli.PrintJSON(struct {
 					storecopy.Record
 					AgeSeconds int64 `json:"age_seconds"`
 				}{record, int64(age.Seconds())})

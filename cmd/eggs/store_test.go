@@ -4,6 +4,7 @@ import (
 	"os"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
@@ -16,22 +17,22 @@ func TestStoreCommands(t *testing.T) {
 	s, store := newSite(t, 0xa), t.TempDir()
 	tenant := s.withNewKey("tenant", "--role client --volume /v")
 	run := "store copy / " + store + " --state-dir " + t.TempDir()
-	tenant.run(exitUsage, run, "--job needs a name")
-	s.run(exitUsage, "store verify relative", "nor an absolute path")
-	s.run(exitFailure, "store status "+store, "no complete copy")
+	tenant.run(cli.ExitUsage, run, "--job needs a name")
+	s.run(cli.ExitUsage, "store verify relative", "nor an absolute path")
+	s.run(cli.ExitFailure, "store status "+store, "no complete copy")
 
 	s.put("f", "text")
 	s.putInBlocks("lost")
 	s.lose("lost")
-	tenant.run(exitPartly, run+" --job j", "lost: not copied", "1 uploaded")
+	tenant.run(cli.ExitPartly, run+" --job j", "lost: not copied", "1 uploaded")
 	tenant.run(exitRefused, run+" --job other", "belongs to the job")
-	s.run(exitFailure, "store status "+store, "no complete copy", `"exceptions": 1`, `"age_seconds"`)
-	s.run(exitPartly, "store restore "+store+" /back", "lost: not copied")
+	s.run(cli.ExitFailure, "store status "+store, "no complete copy", `"exceptions": 1`, `"age_seconds"`)
+	s.run(cli.ExitPartly, "store restore "+store+" /back", "lost: not copied")
 	s.output("cat /back/f", "text")
 	require.NoError(t, os.Remove(store+"/tree/f"))
-	s.run(exitFailure, "store verify "+store, "1 missing or damaged object")
-	s.run(exitPartly, "store restore "+store+" /again", "f: not restored", "--skip-damaged")
-	s.run(exitPartly, "store restore --skip-damaged "+store+" /again", "f: not restored")
+	s.run(cli.ExitFailure, "store verify "+store, "1 missing or damaged object")
+	s.run(cli.ExitPartly, "store restore "+store+" /again", "f: not restored", "--skip-damaged")
+	s.run(cli.ExitPartly, "store restore --skip-damaged "+store+" /again", "f: not restored")
 	s.output("ls /again", "")
 }
 

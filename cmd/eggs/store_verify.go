@@ -6,25 +6,26 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/storecopy"
 	"eggsfs/internal/maintenance/storecopy/rclone"
 )
 
-func storeVerifyCommand(o *options) *cobra.Command {
+func storeVerifyCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
-		Use: "verify STORE", Short: "compare a copy with its manifest", Args: args(cobra.ExactArgs(1)),
+		Use: "verify STORE", Short: "compare a copy with its manifest", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `verify downloads every object, and compares its SHA-256 with the manifest. It needs no cluster.
 It prints a line for each problem. A missing or damaged object is a failure, and is listed in the
 store for --resync. A file that the runs could not copy gives exit code 6.`,
 		Example: "  eggs store verify store:backups/data",
 		RunE: func(cmd *cobra.Command, a []string) error {
-			return o.withStore(cmd.Context(), rclone.Config{Remote: a[0]}, func(s storecopy.Options) error {
+			return withStore(cmd.Context(), o, rclone.Config{Remote: a[0]}, func(s storecopy.Options) error {
 				report, err := storecopy.Verify(cmd.Context(), s)
 				if err != nil {
 					return err
 				}
-				err = o.printStoreReport("verified", report)
+				err = printStoreReport(o, "verified", report)
 				if damaged := report.Failures - report.InDoubt; damaged > 0 {
 					advice := "A run with --resync uploads what the source still has"
 					if report.ListErr != nil {
@@ -38,7 +39,7 @@ store for --resync. A file that the runs could not copy gives exit code 6.`,
 						display.Count(report.InDoubt, "object"), s.Store)
 				}
 				if report.ListErr != nil {
-					o.say("the result of an earlier verification may remain: %v", report.ListErr)
+					o.Say("the result of an earlier verification may remain: %v", report.ListErr)
 				}
 				return err
 			})
@@ -46,16 +47,16 @@ store for --resync. A file that the runs could not copy gives exit code 6.`,
 	}
 }
 
-// printStoreReport returns a partlyError if the report has problems.
-func (o *options) printStoreReport(done string, r storecopy.Report) (err error) {
-	if o.json() {
-		err = printJSONLine(r)
+// printStoreReport returns a cli.PartlyError if the report has problems.
+func printStoreReport(o *cli.Options, done string, r storecopy.Report) (err error) {
+	if o.JSON() {
+		err = cli.PrintJSONLine(r)
 	}
-	summary := fmt.Sprintf("%s the copy as of %s: %s, %s", done, formatSeconds(new(r.Snapshot.DataTime())),
+	summary := fmt.Sprintf("%s the copy as of %s: %s, %s", done, cli.FormatSeconds(new(r.Snapshot.DataTime())),
 		display.Count(r.Entries, "path"), humanize.IBytes(uint64(r.Bytes)))
 	if problems := r.Exceptions + r.Failures; problems > 0 {
-		return partlyError{fmt.Errorf("%s, with %s", summary, display.Count(problems, "problem"))}
+		return cli.Partly(fmt.Errorf("%s, with %s", summary, display.Count(problems, "problem")))
 	}
-	o.say("%s", summary)
+	o.Say("%s", summary)
 	return err
 }

@@ -13,16 +13,17 @@ import (
 	"golang.org/x/term"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/ranking"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/settings/unitflag"
 )
 
-func topCommand(o *options) *cobra.Command {
+func topCommand(o *cli.Options) *cobra.Command {
 	var mount, by string
 	var every time.Duration
 	cmd := &cobra.Command{
-		Use: "top", Short: "show live activity, and which job or user causes it", Args: args(cobra.NoArgs),
+		Use: "top", Short: "show live activity, and which job or user causes it", Args: cli.Args(cobra.NoArgs),
 		Long: `top shows each node's metadata requests per second, their p99 latency, and its block
 throughput, followed by any disks that are much slower than the others. On a terminal
 it refreshes until Ctrl-C.
@@ -41,32 +42,32 @@ Clients report every 5 s, and are not verified. The volume / is all that is in n
 
 With --mount it shows the FUSE operations of a mount that was started with --metrics.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: `  eggs top --by job
   eggs top --by user -o json | jq -c . >> load.jsonl`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if every < 100*time.Millisecond {
-				return usageError{fmt.Errorf("--every %v: must be at least 100ms", every)}
+				return cli.Usage(fmt.Errorf("--every %v: must be at least 100ms", every))
 			}
 			if cmd.Flags().Changed("by") && loadColumns[ranking.By(by)] == "" {
-				return usageError{fmt.Errorf("--by %q: must be job, user, client or volume", by)}
+				return cli.Usage(fmt.Errorf("--by %q: must be job, user, client or volume", by))
 			}
 			if by != "" && mount != "" {
-				return usageError{errors.New("--by shows all clients, and cannot be used with --mount")}
+				return cli.Usage(errors.New("--by shows all clients, and cannot be used with --mount"))
 			}
 			if mount != "" {
 				sample := func(ctx context.Context) (*mountSample, error) { return sampleMount(ctx, mount) }
 				return follow(cmd.Context(), o, every, sample, mountReportOf)
 			}
-			return clientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
+			return cli.ClientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
 				if by != "" {
 					return followLoad(ctx, o, c, ranking.By(by), every)
 				}
 				return follow(ctx, o, every, c.ClusterStatus, topOf)
-			}).connectedBy(o.openFailFast)(cmd, a)
+			}).ConnectedBy(o.OpenFailFast)(cmd, a)
 		},
 	}
-	cmd.Flags().Var((*targetFlag)(&mount), "mount", "the mount's --metrics address, HOST:PORT")
+	cmd.Flags().Var((*cli.TargetFlag)(&mount), "mount", "the mount's --metrics address, HOST:PORT")
 	cmd.Flags().StringVar(&by, "by", "", "rank the load by job, user, client or volume")
 	unitflag.Duration(cmd.Flags(), &every, "every", 2*time.Second, "sampling interval")
 	return cmd
@@ -80,9 +81,10 @@ const clearScreen = "\033[H\033[J"
 
 // follow samples periodically and reports each interval: until interrupted on a terminal, otherwise once.
 func follow[T any, R printer](
-	ctx context.Context, o *options, every time.Duration, sample func(context.Context) (T, error), between func(T, T) R,
+	ctx context.Context, o *cli.Options, every time.Duration, sample func(context.Context) (T, error),
+	between func(T, T) R,
 ) error {
-	live := !o.json() && term.IsTerminal(int(os.Stdout.Fd()))
+	live := !o.JSON() && term.IsTerminal(int(os.Stdout.Fd()))
 	before, err := sample(ctx)
 	if err != nil {
 		return err
@@ -96,9 +98,9 @@ func follow[T any, R printer](
 		case err != nil && !live:
 			return err
 		case err != nil: // keep running: top is most useful during an outage
-			fmt.Fprintln(&out, userMessage(err))
-		case o.json():
-			return printJSON(between(before, after))
+			fmt.Fprintln(&out, cli.UserMessage(err))
+		case o.JSON():
+			return cli.PrintJSON(between(before, after))
 		default:
 			if err := between(before, after).print(&out); err != nil {
 				return err
@@ -106,9 +108,9 @@ func follow[T any, R printer](
 			before = after
 		}
 		if live {
-			fmt.Fprint(stdout.exact(), clearScreen)
+			fmt.Fprint(cli.Stdout.Exact(), clearScreen)
 		}
-		if _, err := stdout.Write(out.Bytes()); err != nil || !live {
+		if _, err := cli.Stdout.Write(out.Bytes()); err != nil || !live {
 			return err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/ranking"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
@@ -47,7 +48,7 @@ type loadSample struct {
 }
 
 // followLoad runs "eggs top --by".
-func followLoad(ctx context.Context, o *options, c *client.Client, by ranking.By, every time.Duration) error {
+func followLoad(ctx context.Context, o *cli.Options, c *client.Client, by ranking.By, every time.Duration) error {
 	paths := volumePathCache{0: "", eggs.Root: "/"}
 	sample := func(ctx context.Context) (loadSample, error) {
 		listed, err := private.LoadOf(c).ListLoad(ctx)
@@ -85,7 +86,7 @@ func loadSampleOf(listed private.Connections) (loadSample, error) {
 		if len(failures) == len(listed.ByNode)+len(listed.Unanswered) {
 			return s, failures[id]
 		}
-		s.unanswered = append(s.unanswered, unansweredNode{ID: id.String(), Error: userMessage(failures[id])})
+		s.unanswered = append(s.unanswered, unansweredNode{ID: id.String(), Error: cli.UserMessage(failures[id])})
 	}
 	return s, nil
 }
@@ -112,7 +113,7 @@ func (r loadReport) print(out io.Writer) error {
 	if _, height, err := term.GetSize(int(os.Stdout.Fd())); err == nil && height > 0 {
 		rows = rows[:min(len(rows), max(height-len(notes)-3, 1))] // the heaviest must not scroll away
 	}
-	w := newTable(out, loadColumns[r.By]+"\tOPS/s\tREAD/s\tWRITTEN/s\tIN FLIGHT")
+	w := cli.NewTable(out, loadColumns[r.By]+"\tOPS/s\tREAD/s\tWRITTEN/s\tIN FLIGHT")
 	for _, x := range rows {
 		rates := "-\t-\t-\t-"
 		if x.Client == nil || x.Client.Reports {
@@ -160,7 +161,7 @@ func loadCells(by ranking.By, x ranking.Row) string {
 	case ranking.ByClient:
 		c := x.Client
 		return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", host, processCell(c.Program, c.PID), display.Cell(c.MountPoint),
-			cmp.Or(quoted(c.KeyName), "(cluster key)"), roughly(c.Requests))
+			cmp.Or(cli.Quoted(c.KeyName), "(cluster key)"), roughly(c.Requests))
 	}
 	if x.Others {
 		first = "(others)"

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/cmd/eggs/internal/ranking"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
@@ -66,7 +67,7 @@ func TestTopBy(t *testing.T) {
 		if strings.Join(strings.Fields(got), " ") != strings.Join(strings.Fields(want), " ") {
 			t.Errorf("--by %s printed\n%s\nwant\n%s", by, got, want)
 		}
-		checkEscaped(t, "top --by "+string(by), table(hostile, hostile, hostile, hostile))
+		clitest.CheckEscaped(t, "top --by "+string(by), table(clitest.Hostile, clitest.Hostile, clitest.Hostile, clitest.Hostile))
 	}
 }
 
@@ -84,14 +85,6 @@ func TestTopByOnReleasedNodes(t *testing.T) {
 	require.NoError(t, err)
 	if _, unreported := ranking.Rank(ranking.ByJob, ranking.Sample{}, s.Sample); unreported != 1 || len(s.unanswered) != 1 {
 		t.Errorf("%d clients without reports, missing nodes %v", unreported, s.unanswered)
-	}
-}
-
-func TestTopByUsage(t *testing.T) {
-	for _, line := range []string{"top --by pod", "top --by=", "top --by job --mount 127.0.0.1:1"} {
-		if code, out := runCommand(t, strings.Fields(line)); code != exitUsage || !strings.Contains(out, "--by") {
-			t.Errorf("eggs %s: exit code %d\n%s", line, code, out)
-		}
 	}
 }
 

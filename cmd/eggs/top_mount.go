@@ -13,6 +13,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
 )
@@ -32,16 +33,16 @@ var direct = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 // sampleMount fetches the metrics of a mount.
 func sampleMount(ctx context.Context, addr string) (*mountSample, error) {
 	if _, _, err := net.SplitHostPort(addr); err != nil {
-		return nil, usageError{fmt.Errorf("--mount %s: must be HOST:PORT", addr)}
+		return nil, cli.Usage(fmt.Errorf("--mount %s: must be HOST:PORT", addr))
 	}
-	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
+	ctx, cancel := context.WithTimeout(ctx, cli.FirstAnswer)
 	defer cancel()
 	fail := func(kind eggs.Kind, err error) error {
 		return &eggs.Error{Op: "eggs.Top", Name: addr, Kind: kind, Err: err}
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/api/mount", nil)
 	if err != nil {
-		return nil, usageError{fmt.Errorf("--mount %s: %w", addr, err)}
+		return nil, cli.Usage(fmt.Errorf("--mount %s: %w", addr, err))
 	}
 	resp, err := direct.Do(req)
 	if err != nil {

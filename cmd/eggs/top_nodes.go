@@ -9,6 +9,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/membership"
@@ -145,7 +146,7 @@ func (r topReport) print(out io.Writer) error {
 	for _, n := range r.Nodes {
 		for _, d := range n.Slow {
 			fmt.Fprintf(out, "\n! disk %s (%s) of node %.8s is slow: %s for a call, others %s\n",
-				quoted(d.Path), d.ID, n.ID, brief(d.Call), brief(d.Typical))
+				cli.Quoted(d.Path), d.ID, n.ID, brief(d.Call), brief(d.Typical))
 		}
 	}
 	return nil

@@ -10,10 +10,15 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
+
+// A stall of the machine must not fail the request to a mount.
+func init() { cli.FirstAnswer = wait.Limit }
 
 // busyCluster is a cluster of a node that works, one of an older version, and one that is down, after some seconds.
 func busyCluster(seconds uint64) *client.ClusterStatus {

@@ -9,30 +9,31 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
 
-func transientCommand(o *options) *cobra.Command {
+func transientCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
-		Use: "transient-files", Short: "list files under construction or being destroyed", Args: args(cobra.NoArgs),
+		Use: "transient-files", Short: "list files under construction or being destroyed", Args: cli.Args(cobra.NoArgs),
 		Long: `transient-files lists files that have no name yet, or no longer have one, each with its
 intended name and its deadline. The garbage collector destroys a file after its deadline.
 
-` + exitCodes,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+` + cli.ExitCodes,
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 			files := []transientItem{}
 			if err := eachTransient(ctx, c, func(f transientItem) { files = append(files, f) }); err != nil {
 				return err
 			}
-			if o.json() {
-				return printJSON(files)
+			if o.JSON() {
+				return cli.PrintJSON(files)
 			}
 			for _, f := range files {
-				fmt.Fprintf(stdout, "%s  %12d bytes  until %s  %s/%s\n", f.ID, f.Size,
-					f.Deadline.Format(time.RFC3339), f.Dir, quoted(f.Name))
+				fmt.Fprintf(cli.Stdout, "%s  %12d bytes  until %s  %s/%s\n", f.ID, f.Size,
+					f.Deadline.Format(time.RFC3339), f.Dir, cli.Quoted(f.Name))
 			}
-			o.say("%s", display.Count(len(files), "transient file"))
+			o.Say("%s", display.Count(len(files), "transient file"))
 			return nil
 		}),
 	}
@@ -60,7 +61,7 @@ func eachTransient(ctx context.Context, c *client.Client, visit func(transientIt
 			after = f.ID
 			visit(transientItem{
 				ID: f.ID.String(), Shard: s, Dir: f.Dir.String(), Name: f.Name,
-				Bytes: unlessUTF8(f.Name), Size: f.Size, Deadline: f.Deadline.Std().UTC(), Expired: f.Expired,
+				Bytes: cli.UnlessUTF8(f.Name), Size: f.Size, Deadline: f.Deadline.Std().UTC(), Expired: f.Expired,
 			})
 		}
 		if end {

@@ -7,6 +7,7 @@ import (
 	"path"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/undelete"
@@ -71,14 +72,14 @@ func (l *lostVersions) find(ctx context.Context, c *client.Client, roots []strin
 		}
 		a, err := c.Walk(ctx, root)
 		if err != nil {
-			return nil, errorAt(root, err)
+			return nil, cli.ErrorAt(root, err)
 		}
 		found, err := survey.Paths(ctx, c, a.ID)
 		if len(found) == loss.MaxPaths {
 			err = eggs.E("", eggs.TooLarge, fmt.Sprintf("%d or more files are lost: name a part", len(found)))
 		}
 		if err != nil {
-			return nil, errorAt(root, err)
+			return nil, cli.ErrorAt(root, err)
 		}
 		for _, p := range found {
 			paths = append(paths, path.Join(root, p))

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/testing/memcluster"
@@ -12,7 +13,7 @@ import (
 
 // After a restore from a backup, undelete replaced a lost version by another lost one.
 func TestUndeleteAvoidsLostVersions(t *testing.T) {
-	ctx, o := t.Context(), &options{quiet: true, output: "json"}
+	ctx, o := t.Context(), &cli.Options{Quiet: true, Output: "json"}
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 3, Disks: 2}, memcluster.Policy(time.Hour, 0))
 	intact := map[string]eggs.InodeID{}
 	for _, name := range []string{"named", "below", "hopeless"} {
@@ -34,11 +35,11 @@ func TestUndeleteAvoidsLostVersions(t *testing.T) {
 		r    undelete.Options
 		want int
 	}{
-		{"/named", undelete.Options{At: versions[2].From}, exitFailure},
-		{"/named", undelete.Options{}, exitOK},
-		{"/", undelete.Options{Recursive: true}, exitPartly},
+		{"/named", undelete.Options{At: versions[2].From}, cli.ExitFailure},
+		{"/named", undelete.Options{}, cli.ExitOK},
+		{"/", undelete.Options{Recursive: true}, cli.ExitPartly},
 	} {
-		if got := report(o.undelete(ctx, clusterTree(c), []string{x.path}, x.r, "")); got != x.want {
+		if got := cli.Report(undeletePaths(ctx, o, cli.ClusterTree(c), []string{x.path}, x.r, "")); got != x.want {
 			t.Errorf("undelete %s %+v: exit code %d, want %d", x.path, x.r, got, x.want)
 		}
 	}
@@ -47,7 +48,7 @@ func TestUndeleteAvoidsLostVersions(t *testing.T) {
 	w.Shard(eggs.Root.Shard()).TakeBad()
 	r := undelete.Options{Replace: true, ReplaceLost: true}
 	for range 2 {
-		require.NoError(t, o.undelete(ctx, clusterTree(c), []string{"/"}, r, ""))
+		require.NoError(t, undeletePaths(ctx, o, cli.ClusterTree(c), []string{"/"}, r, ""))
 	}
 	for _, name := range []string{"named", "below", "hopeless", "current"} {
 		if e, _ := c.Lookup(ctx, eggs.Root, name); e.Target != intact[name] {

@@ -12,26 +12,27 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
 // unfinishedItem is one line of the list in JSON.
 type unfinishedItem struct {
-	pathField
+	cli.PathField
 	Size    int64     `json:"size"`
 	Changed time.Time `json:"changed"`
 	Until   time.Time `json:"kept_until"`
 }
 
 // withUnfinished adds the flag --unfinished to undelete.
-func (o *options) withUnfinished(cmd *cobra.Command) *cobra.Command {
+func withUnfinished(o *cli.Options, cmd *cobra.Command) *cobra.Command {
 	unfinished := cmd.Flags().Bool("unfinished", false,
 		"list or restore files whose mount or machine crashed before they were closed")
 	some, run := cmd.Args, cmd.RunE
 	cmd.Args = func(cmd *cobra.Command, paths []string) error {
 		if *unfinished {
-			return args(cobra.MaximumNArgs(1))(cmd, paths)
+			return cli.Args(cobra.MaximumNArgs(1))(cmd, paths)
 		}
 		return some(cmd, paths)
 	}
@@ -39,28 +40,28 @@ func (o *options) withUnfinished(cmd *cobra.Command) *cobra.Command {
 		if !*unfinished {
 			return run(cmd, paths)
 		}
-		if err := refuseFlags(cmd, "with --unfinished", "recursive", "at", "lost"); err != nil {
+		if err := cli.RefuseFlags(cmd, "with --unfinished", "recursive", "at", "lost"); err != nil {
 			return err
 		}
 		if as, _ := cmd.Flags().GetString("as"); as != "" && eggs.CheckName(as) != nil {
-			return usageError{fmt.Errorf("--as %s: must be a file name without a directory", quoted(as))}
+			return cli.Usage(fmt.Errorf("--as %s: must be a file name without a directory", cli.Quoted(as)))
 		}
-		return o.undeleteUnfinished(cmd, orRoot(paths)[0], len(paths) == 0)
+		return undeleteUnfinished(o, cmd, cli.OrRoot(paths)[0], len(paths) == 0)
 	}
 	return cmd
 }
 
-func (o *options) undeleteUnfinished(cmd *cobra.Command, at string, all bool) error {
+func undeleteUnfinished(o *cli.Options, cmd *cobra.Command, at string, all bool) error {
 	at, err := fspath.Clean(at)
 	if err != nil {
 		return err
 	}
-	return withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+	return cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 		list := func(dir eggs.InodeID) error {
-			if err := refuseFlags(cmd, "when --unfinished lists a directory", "as", "replace"); err != nil {
+			if err := cli.RefuseFlags(cmd, "when --unfinished lists a directory", "as", "replace"); err != nil {
 				return err
 			}
-			return o.listUnfinished(ctx, c, dir)
+			return listUnfinished(ctx, o, c, dir)
 		}
 		if all {
 			return list(0)
@@ -83,9 +84,9 @@ func (o *options) undeleteUnfinished(cmd *cobra.Command, at string, all bool) er
 		}
 		last, err := lastUnfinished(ctx, c, dir.ID, path.Base(name), a.Anchor)
 		if err != nil {
-			return errorAt(at, err)
+			return cli.ErrorAt(at, err)
 		}
-		return o.finish(cmd, c, last, dir.ID, at)
+		return finish(o, cmd, c, last, dir.ID, at)
 	})(cmd, nil)
 }
 
@@ -110,8 +111,8 @@ func lastUnfinished(ctx context.Context, c *client.Client, dir eggs.InodeID, nam
 }
 
 // finish gives an unfinished file its name.
-func (o *options) finish(
-	cmd *cobra.Command, c *client.Client, u client.UnfinishedFile, dir eggs.InodeID, at string,
+func finish(
+	o *cli.Options, cmd *cobra.Command, c *client.Client, u client.UnfinishedFile, dir eggs.InodeID, at string,
 ) error {
 	as, _ := cmd.Flags().GetString("as")
 	replace, _ := cmd.Flags().GetBool("replace")
@@ -120,31 +121,32 @@ func (o *options) finish(
 		at = path.Join(path.Dir(at), as)
 	}
 	if err := fspath.CheckNewIn(cmd.Context(), c, dir, as); err != nil {
-		return errorAt(at, err)
+		return cli.ErrorAt(at, err)
 	}
 	if !dry {
 		n, err := c.Finish(cmd.Context(), u, dir, path.Base(at), replace)
 		if errors.Is(err, eggs.Exist) {
-			return withAdvice(errorAt(at, err), "give --as NAME or --replace")
+			return cli.WithAdvice(cli.ErrorAt(at, err), "give --as NAME or --replace")
 		}
 		if err != nil {
-			return errorAt(at, err)
+			return cli.ErrorAt(at, err)
 		}
 		u.Size = n
 	}
-	if o.json() {
-		return printJSON([]unfinishedItem{unfinishedOf(at, u)})
+	if o.JSON() {
+		return cli.PrintJSON([]unfinishedItem{unfinishedOf(at, u)})
 	}
-	fmt.Fprintln(stdout, printed(at))
-	o.say("%s, as of %s", humanize.IBytes(uint64(u.Size)), u.Changed.Std().Local().Format(time.DateTime))
+	fmt.Fprintln(cli.Stdout, cli.Printed(at))
+	o.Say("%s, as of %s", humanize.IBytes(uint64(u.Size)), u.Changed.Std().Local().Format(time.DateTime))
 	return nil
 }
 
 func unfinishedOf(at string, u client.UnfinishedFile) unfinishedItem {
-	return unfinishedItem{fieldOf(at), u.Size, u.Changed.Std().UTC(), (u.Changed + client.UnfinishedLife).Std().UTC()}
+	expires := u.Changed + client.UnfinishedLife
+	return unfinishedItem{cli.FieldOf(at), u.Size, u.Changed.Std().UTC(), expires.Std().UTC()}
 }
 
-func (o *options) listUnfinished(ctx context.Context, c *client.Client, dir eggs.InodeID) error {
+func listUnfinished(ctx context.Context, o *cli.Options, c *client.Client, dir eggs.InodeID) error {
 	list := []unfinishedItem{}
 	err := c.Unfinished(ctx, dir, func(u client.UnfinishedFile) error {
 		list = append(list, unfinishedOf(u.Path, u))
@@ -153,17 +155,17 @@ func (o *options) listUnfinished(ctx context.Context, c *client.Client, dir eggs
 	if err != nil {
 		return err
 	}
-	if o.json() {
-		return printJSON(list)
+	if o.JSON() {
+		return cli.PrintJSON(list)
 	}
-	w := newTable(stdout, "")
+	w := cli.NewTable(cli.Stdout, "")
 	if len(list) > 0 {
 		fmt.Fprintln(w, "SIZE\tLAST CHANGE\tKEPT UNTIL\tPATH")
 	}
 	for _, i := range list {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(i.Size)),
-			i.Changed.Local().Format(time.DateTime), i.Until.Local().Format(time.DateTime), printed(i.Path))
+			i.Changed.Local().Format(time.DateTime), i.Until.Local().Format(time.DateTime), cli.Printed(i.Path))
 	}
-	o.say("%d unfinished", len(list))
+	o.Say("%d unfinished", len(list))
 	return w.Flush()
 }

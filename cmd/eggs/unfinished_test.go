@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -15,7 +17,7 @@ import (
 func TestUnfinishedVersions(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
-	write(t, c, eggs.Root, "f", "whole")
+	clitest.Write(t, c, eggs.Root, "f", "whole")
 	for _, name := range []string{"f", "new"} {
 		half, err := c.Create(t.Context(), eggs.Root, name, client.CreateOptions{Mode: 0o644})
 		require.NoError(t, err)
@@ -29,22 +31,22 @@ func TestUnfinishedVersions(t *testing.T) {
 		line, want string // each word of want is printed, in this order; a line is meant as it is
 		code       int
 	}{
-		{"snapshots /f", "unfinished 4 B current 5 B", exitOK},
-		{"snapshots -o json /", `"state": "unfinished" "state": "unfinished"`, exitOK},
+		{"snapshots /f", "unfinished 4 B current 5 B", cli.ExitOK},
+		{"snapshots -o json /", `"state": "unfinished" "state": "unfinished"`, cli.ExitOK},
 		{
 			"undelete --unfinished /new",
-			"eggs: /new: does not exist: no such file is kept; try without --unfinished\n", exitNotFound,
+			"eggs: /new: does not exist: no such file is kept; try without --unfinished\n", cli.ExitNotFound,
 		},
-		{"undelete /new", "/new\n/new" + note + "1 entry restored\n", exitOK},
-		{"snapshots /new", "elsewhere current", exitOK},
+		{"undelete /new", "/new\n/new" + note + "1 entry restored\n", cli.ExitOK},
+		{"snapshots /new", "elsewhere current", cli.ExitOK},
 		{
 			"undelete /f",
 			"/f" + note + "4 B (unfinished) eggs undelete --at --as /f\n" +
 				"0 entries restored, 1 failed\neggs: /f: exists already: give --as NAME or --replace",
-			exitFailure,
+			cli.ExitFailure,
 		},
-		{"undelete -o json --as half /f", `"unfinished": true`, exitOK},
-		{"cat /f /half /new", "wholehalfhalf", exitOK},
+		{"undelete -o json --as half /f", `"unfinished": true`, cli.ExitOK},
+		{"cat /f /half /new", "wholehalfhalf", cli.ExitOK},
 	} {
 		args := append(strings.Fields(x.line), "--cluster", w.Nodes[0].Addr, "--key-file", key)
 		code, out := runCommand(t, args)

@@ -2,41 +2,38 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"path"
 	"strings"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"eggsfs"
 	"eggsfs/client"
-	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/policytags"
 	"eggsfs/internal/model/retention"
 )
 
-func volumeCommand(o *options) *cobra.Command {
+func volumeCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "volume", Short: "create, list and remove volumes", Args: args(cobra.NoArgs),
+		Use: "volume", Short: "create, list and remove volumes", Args: cli.Args(cobra.NoArgs),
 		Long: `A volume is a directory tree with its own policies and limits. A key made with
 'eggs key make --volume' reaches only that tree, and sees it as /. Files and directories
 cannot be moved or hard-linked between volumes. These commands need the cluster key.
 
-` + exitCodes,
+` + cli.ExitCodes,
 	}
 	cmd.AddCommand(volumeMakeCommand(o), volumeListCommand(o), volumeSeparateCommand(o),
-		o.withYesFlag(volumeRemoveCommand(o)))
+		o.WithYesFlag(volumeRemoveCommand(o)))
 	return cmd
 }
 
-func volumeMakeCommand(o *options) *cobra.Command {
+func volumeMakeCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
-		Use: "make PATH [TAG=VALUE…]", Short: "create a volume", Args: args(cobra.MinimumNArgs(1)),
+		Use: "make PATH [TAG=VALUE…]", Short: "create a volume", Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: `make creates the directory PATH as the root of a new volume. PATH must not exist, and must
 not be inside another volume. The tags are those of 'eggs policy set'. For the other tags the
 volume gets the values that apply in its parent now; it does not follow later changes there.
@@ -45,40 +42,40 @@ Set stored=SIZE if you don't trust the volume's users: unlike a quota, it also c
 deleted and unfinished files. history=SIZE erases old versions early instead of refusing writes.
 No limit or budget of the parent applies in a volume.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs volume make /tenants/ann quota=1TiB files=1000000 stored=2TiB",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			policies, _, limit, err := policytags.Parse(a[1:]) // TAG=inherit is what a missing tag means
 			if err != nil {
-				return usageError{err}
+				return cli.Usage(err)
 			}
-			o.warnOfTimeLikeBudget(a[1:], policies)
+			warnOfTimeLikeBudget(o, a[1:], policies)
 			policies.Quota = limit.Over(nil)
-			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-				if err := o.checkSpans(c, policies.Span); err != nil {
+			return cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+				if err := checkSpans(o, c, policies.Span); err != nil {
 					return err
 				}
-				dir, name, err := newEntryAt(ctx, c, a[0])
+				dir, name, err := cli.NewEntryAt(ctx, c, a[0])
 				if err != nil {
 					return err
 				}
 				root, err := c.MakeVolume(ctx, dir, name, client.CreateOptions{Mode: 0o755}, policies)
 				if err != nil {
-					return errorAt(a[0], err)
+					return cli.ErrorAt(a[0], err)
 				}
-				if o.json() {
-					return printJSON(volumeRowOf(client.VolumeInfo{
+				if o.JSON() {
+					return cli.PrintJSON(volumeRowOf(client.VolumeInfo{
 						ID: root.ID, Path: a[0], MaxStored: int64(policies.Stored.GetMaxBytes()),
 						MaxBytes: int64(policies.Quota.GetMaxBytes()), MaxFiles: int64(policies.Quota.GetMaxFiles()),
 					}, nil))
 				}
-				o.say("volume %s is created; 'eggs key make --role client --volume %[1]s NAME' makes a key for it",
-					quoted(a[0]))
+				o.Say("volume %s is created; 'eggs key make --role client --volume %[1]s NAME' makes a key for it",
+					cli.Quoted(a[0]))
 				if p, err := c.Policies(ctx, root.ID); err == nil {
-					o.say("its files are %s", filesPolicyInWords(p.Files, "eggs", a[0]))
+					o.Say("its files are %s", filesPolicyInWords(p.Files, "eggs", a[0]))
 				}
 				if policies.Snapshot != nil {
-					o.say("its retention is %s", retentionInWords(retention.PolicyOf(policies.Snapshot)))
+					o.Say("its retention is %s", retentionInWords(retention.PolicyOf(policies.Snapshot)))
 				}
 				return nil
 			})(cmd, a)
@@ -86,45 +83,9 @@ No limit or budget of the parent applies in a volume.
 	}
 }
 
-// entryAt returns the directory that the last name of a path is in, and that name.
-func entryAt(ctx context.Context, c *client.Client, p string) (eggs.InodeID, string, error) {
-	fsys := eggsfs.New(c).WithContext(ctx)
-	name, err := fspath.EntryName(fsys, p)
-	if err != nil {
-		return 0, "", err
-	}
-	parent := path.Dir("/" + name)
-	dir, err := fspath.Attr(fsys, parent)
-	if err == nil && !dir.ID.IsDir() {
-		err = errorAt(parent, eggs.NotDir)
-	}
-	return dir.ID, path.Base(name), err
-}
-
-// newEntryAt is entryAt for an entry that is to be created.
-func newEntryAt(ctx context.Context, c *client.Client, p string) (eggs.InodeID, string, error) {
-	dir, name, err := entryAt(ctx, c, p)
-	if err == nil {
-		err = errorAt(p, fspath.CheckNewIn(ctx, c, dir, name))
-	}
-	return dir, name, err
-}
-
-// volumeAt returns the volume whose root has a path. It does not follow a symlink at the end.
-func volumeAt(ctx context.Context, c *client.Client, p string) (eggs.InodeID, error) {
-	p, a, err := walkTo(ctx, c, p)
-	switch {
-	case errors.Is(err, eggs.NotExist):
-		return 0, withAdvice(err, "there is no such volume; 'eggs volume make' creates one")
-	case err == nil && !a.IsVolume():
-		return 0, withAdvice(errorAt(p, eggs.Invalid), "it is not the root of a volume; see 'eggs volume list'")
-	}
-	return a.ID, err
-}
-
 // volumeRow is a line of `eggs volume list`.
 type volumeRow struct {
-	pathField
+	cli.PathField
 	ID        string    `json:"id"`
 	MaxBytes  int64     `json:"max_bytes,omitempty"`
 	MaxFiles  int64     `json:"max_files,omitempty"`
@@ -136,21 +97,21 @@ type volumeRow struct {
 
 func volumeRowOf(v client.VolumeInfo, keys []string) volumeRow {
 	return volumeRow{
-		pathField: fieldOf(v.Path), ID: v.ID.String(), MaxBytes: v.MaxBytes, MaxFiles: v.MaxFiles,
+		PathField: cli.FieldOf(v.Path), ID: v.ID.String(), MaxBytes: v.MaxBytes, MaxFiles: v.MaxFiles,
 		MaxStored: v.MaxStored, Used: usageLine{v.Usage.Bytes, v.Usage.Files, v.Usage.Directories}, Stored: v.Stored,
 		Keys: append([]string{}, keys...),
 	}
 }
 
-func volumeListCommand(o *options) *cobra.Command {
+func volumeListCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "list volumes with their usage, limits and keys", Args: args(cobra.NoArgs),
+		Use: "list", Short: "list volumes with their usage, limits and keys", Args: cli.Args(cobra.NoArgs),
 		Long: `list shows what each volume uses, followed by the limit if it has one. FILES includes symlinks
 and directories. STORED also counts deleted and unfinished files, and is updated every 10 s.
 'eggs du --retained PATH' shows what it consists of.
 
-` + exitCodes,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+` + cli.ExitCodes,
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 			volumes, err := c.Volumes(ctx)
 			if err != nil {
 				return err
@@ -169,10 +130,10 @@ and directories. STORED also counts deleted and unfinished files, and is updated
 			for _, v := range volumes {
 				rows = append(rows, volumeRowOf(v, names[v.ID]))
 			}
-			if o.json() {
-				return printJSON(rows)
+			if o.JSON() {
+				return cli.PrintJSON(rows)
 			}
-			return printVolumes(stdout, rows)
+			return printVolumes(cli.Stdout, rows)
 		}),
 	}
 }
@@ -185,7 +146,7 @@ func printVolumes(out io.Writer, rows []volumeRow) error {
 		}
 		return format(used) + " of " + format(limit)
 	}
-	w := newTable(out, "USED\tFILES\tSTORED\tKEYS\tPATH")
+	w := cli.NewTable(out, "USED\tFILES\tSTORED\tKEYS\tPATH")
 	for _, r := range rows {
 		keys := "-"
 		if len(r.Keys) > 0 {
@@ -193,39 +154,39 @@ func printVolumes(out io.Writer, rows []volumeRow) error {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", of(size, r.Used.Bytes, r.MaxBytes),
 			of(humanize.Comma, r.Used.Files+r.Used.Directories, r.MaxFiles), of(size, r.Stored, r.MaxStored),
-			keys, printed(r.Path))
+			keys, cli.Printed(r.Path))
 	}
 	return w.Flush()
 }
 
-func volumeRemoveCommand(o *options) *cobra.Command {
+func volumeRemoveCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
-		Use: "remove PATH", Short: "remove an empty volume", Args: args(cobra.ExactArgs(1)),
+		Use: "remove PATH", Short: "remove an empty volume", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `remove removes a volume that is empty, and whose keys are all revoked. A removed volume
 cannot be undeleted, so it is refused while an object lock protects a deleted file in it.
 On a terminal it asks first.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs key revoke ann\n  eggs volume remove /tenants/ann",
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-			dir, name, err := entryAt(ctx, c, a[0])
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+			dir, name, err := cli.EntryAt(ctx, c, a[0])
 			if err != nil {
 				return err
 			}
 			e, err := c.Lookup(ctx, dir, name)
 			var losses []string
 			if err == nil && e.Attr.IsVolume() {
-				losses = []string{quoted(a[0]) + ": neither the volume nor its deleted files can be undeleted"}
+				losses = []string{cli.Quoted(a[0]) + ": neither the volume nor its deleted files can be undeleted"}
 				err = treewalk.CheckObjectLocks(ctx, c, e.Target)
 			}
 			if err != nil {
-				return errorAt(a[0], err)
+				return cli.ErrorAt(a[0], err)
 			}
-			remove := func() error { return errorAt(a[0], c.RemoveVolume(ctx, dir, name)) }
-			if err := o.unprotect(ctx, losses, remove); err != nil {
+			remove := func() error { return cli.ErrorAt(a[0], c.RemoveVolume(ctx, dir, name)) }
+			if err := o.Unprotect(ctx, losses, remove); err != nil {
 				return err
 			}
-			o.say("volume %s is removed", quoted(a[0]))
+			o.Say("volume %s is removed", cli.Quoted(a[0]))
 			return nil
 		}),
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -17,10 +18,10 @@ import (
 	"eggsfs/internal/maintenance/treewalk"
 )
 
-func volumeSeparateCommand(o *options) *cobra.Command {
+func volumeSeparateCommand(o *cli.Options) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use: "separate PATH", Short: "free a volume of the data that has moved out", Args: args(cobra.ExactArgs(1)),
+		Use: "separate PATH", Short: "free a volume of the data that has moved out", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `A copy outside a volume may share the blocks of a file in it. These still count in the
 volume's STORED after the file is deleted and collected. That happens with clones of claims,
 and with copies that were made without the limit stored, or by release 0.3.
@@ -31,25 +32,25 @@ of the volume uses stay with it, even if that file is deleted: run 'eggs gc --no
 
 --dry-run also lists the copies, for which it reads all directories of the cluster.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs volume separate --dry-run /team\n  eggs volume separate /team",
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-			volume, err := volumeAt(ctx, c, a[0])
+		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+			volume, err := cli.VolumeAt(ctx, c, a[0])
 			if err != nil {
 				return err
 			}
 			r, err := separate(ctx, c, volume, dryRun)
 			if err != nil {
-				return errorAt(a[0], err)
+				return cli.ErrorAt(a[0], err)
 			}
-			if o.json() {
-				return printJSON(r)
+			if o.JSON() {
+				return cli.PrintJSON(r)
 			}
 			r.print(o, a[0])
 			return nil
 		}),
 	}
-	addDryRunFlag(cmd.Flags(), &dryRun, "list the copies and the amounts, and change nothing")
+	cli.AddDryRunFlag(cmd.Flags(), &dryRun, "list the copies and the amounts, and change nothing")
 	return cmd
 }
 
@@ -63,12 +64,12 @@ type separation struct {
 
 // movedCharge is what another volume takes over. The path is "/" for what is in no volume.
 type movedCharge struct {
-	pathField
+	cli.PathField
 	space.Tally
 }
 
 type sharingCopy struct {
-	pathField
+	cli.PathField
 	Past bool `json:"past"` // a deleted file or an old version
 }
 
@@ -91,41 +92,41 @@ func separate(ctx context.Context, c *client.Client, volume eggs.InodeID, dryRun
 	}
 	r := &separation{DryRun: dryRun, Tally: found.Tally, To: []movedCharge{}}
 	for _, heir := range slices.Sorted(maps.Keys(found.ByHeir)) {
-		r.To = append(r.To, movedCharge{fieldOf(cmp.Or(paths[heir], heir.String())), found.ByHeir[heir]})
+		r.To = append(r.To, movedCharge{cli.FieldOf(cmp.Or(paths[heir], heir.String())), found.ByHeir[heir]})
 	}
 	if !dryRun || found.Files == 0 {
 		return r, nil
 	}
 	w := treewalk.Walker{Client: c, Snapshots: true, Visit: func(e treewalk.Entry) error {
 		if _, shares := slices.BinarySearch(found.Users, e.ID); shares {
-			r.Copies = append(r.Copies, sharingCopy{fieldOf(e.Path), e.Snapshot})
+			r.Copies = append(r.Copies, sharingCopy{cli.FieldOf(e.Path), e.Snapshot})
 		}
 		return nil
 	}}
 	return r, w.Below(ctx, eggs.Root, "/")
 }
 
-func (r *separation) print(o *options, volume string) {
+func (r *separation) print(o *cli.Options, volume string) {
 	for _, x := range r.Copies {
 		if x.Past {
-			fmt.Fprintln(stdout, printed(x.Path), "(old version)")
+			fmt.Fprintln(cli.Stdout, cli.Printed(x.Path), "(old version)")
 		} else {
-			fmt.Fprintln(stdout, printed(x.Path))
+			fmt.Fprintln(cli.Stdout, cli.Printed(x.Path))
 		}
 	}
 	if r.Files == 0 {
-		o.say("%s stores no collected file that only copies outside it use", quoted(volume))
+		o.Say("%s stores no collected file that only copies outside it use", cli.Quoted(volume))
 	}
 	verb := "now count"
 	if r.DryRun {
 		verb = "would count"
 	}
 	for _, to := range r.To {
-		place := "volume " + quoted(to.Path)
+		place := "volume " + cli.Quoted(to.Path)
 		if to.Path == "/" {
 			place = "no volume"
 		}
-		o.say("%s %s in %s, instead of %s", tallyText(to.Tally, "collected file"), verb, place, quoted(volume))
+		o.Say("%s %s in %s, instead of %s", tallyText(to.Tally, "collected file"), verb, place, cli.Quoted(volume))
 	}
 }
 
@@ -144,5 +145,5 @@ func strandedAt(ctx context.Context, c *client.Client, p string) (*space.Tally, 
 
 func strandedText(volume string, t space.Tally) string {
 	return fmt.Sprintf("%s still stores %s that only copies outside it share; to end that: eggs volume separate %s",
-		quoted(volume), tallySize(t), display.ShellWord(volume))
+		cli.Quoted(volume), tallySize(t), display.ShellWord(volume))
 }

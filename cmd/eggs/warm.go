@@ -16,16 +16,17 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/mount/mountctl"
 )
 
 // warmAtOnce is how many files a mount is asked for at a time: as many as it fetches.
 const warmAtOnce = 4
 
-func warmCommand(o *options) *cobra.Command {
+func warmCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use: "warm PATH…", Short: "prefetch files into the cache of their mount",
-		Args: args(cobra.MinimumNArgs(1)),
+		Args: cli.Args(cobra.MinimumNArgs(1)),
 		Long: `warm copies files into a mount's local disk cache (eggsfuse --cache-dir) and returns when all
 are cached, so that a job started afterwards reads nothing from the cluster. Files that are
 already cached are verified, unless that was done since the mount started.
@@ -33,9 +34,9 @@ already cached are verified, unless that was done since the mount started.
 PATH is a file or a directory on a mount; directories are warmed recursively. Read permission
 is sufficient. Files of up to 16 KiB are skipped.
 
-` + exitCodes,
+` + cli.ExitCodes,
 		Example: "  eggs warm /mnt/eggs/datasets/train && ./train.py /mnt/eggs/datasets/train",
-		RunE:    func(cmd *cobra.Command, paths []string) error { return o.warm(cmd.Context(), paths) },
+		RunE:    func(cmd *cobra.Command, paths []string) error { return warm(cmd.Context(), o, paths) },
 	}
 }
 
@@ -56,7 +57,7 @@ type warmFile struct {
 	size int64
 }
 
-func (o *options) warm(ctx context.Context, paths []string) error {
+func warm(ctx context.Context, o *cli.Options, paths []string) error {
 	var w warming
 	for _, p := range paths {
 		if err := w.find(ctx, p); err != nil {
@@ -67,7 +68,7 @@ func (o *options) warm(ctx context.Context, paths []string) error {
 		return err
 	}
 	all := len(w.files) + len(w.bad)
-	show, stop := fraction(o, "warm")
+	show, stop := cli.Fraction(o, "warm")
 	w.show = show
 	var g errgroup.Group
 	g.SetLimit(warmAtOnce)
@@ -84,8 +85,8 @@ func (o *options) warm(ctx context.Context, paths []string) error {
 		return ctx.Err()
 	}
 	w.bad = append(w.bad, slices.DeleteFunc(failed, func(err error) bool { return err == nil })...)
-	o.say("%s in the cache", humanize.IBytes(uint64(w.have)))
-	return allOf(all, w.bad)
+	o.Say("%s in the cache", humanize.IBytes(uint64(w.have)))
+	return cli.AllOf(all, w.bad)
 }
 
 // find notes the files at a path and below it.
@@ -96,7 +97,7 @@ func (w *warming) find(ctx context.Context, path string) error {
 	}
 	var at unix.Statfs_t
 	if err := unix.Statfs(real, &at); err != nil || at.Type != unix.FUSE_SUPER_MAGIC {
-		return fmt.Errorf("%s: not on a mount of EggsFS", quoted(path))
+		return fmt.Errorf("%s: not on a mount of EggsFS", cli.Quoted(path))
 	}
 	return filepath.WalkDir(real, func(p string, d fs.DirEntry, err error) error {
 		if ctx.Err() != nil {
@@ -116,7 +117,7 @@ func (w *warming) find(ctx context.Context, path string) error {
 		}
 		if s, ok := st.Sys().(*syscall.Stat_t); ok {
 			if w.mount != 0 && w.mount != s.Dev {
-				return usageError{errors.New("warm: the paths are on several mounts: warm one after the other")}
+				return cli.Usage(errors.New("warm: the paths are on several mounts: warm one after the other"))
 			}
 			w.mount = s.Dev
 		}
@@ -199,11 +200,11 @@ func warmError(path string, err error) error {
 		syscall.EBUSY:  "it is being written",
 	} {
 		if errors.Is(err, errno) {
-			return plainError{path + ": " + text, err}
+			return cli.Plain(path+": "+text, err)
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", quoted(path), err)
+		return fmt.Errorf("%s: %w", cli.Quoted(path), err)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/fuse"
 	"eggsfs/internal/testing/memcluster"
@@ -44,14 +45,14 @@ func TestWarm(t *testing.T) {
 			t.Errorf("eggs warm %q: exit code %d, want %d; it printed\n%s\nwant\n%s", paths, got, code, out, want)
 		}
 	}
-	warm("488 KiB in the cache\n", exitOK, "link")
+	warm("488 KiB in the cache\n", cli.ExitOK, "link")
 	hook.Fail("Open", "", eggs.IO)
-	warm("488 KiB in the cache\n", exitOK, "a/b", "a/two")
+	warm("488 KiB in the cache\n", cli.ExitOK, "a/b", "a/two")
 	hook.Set(nil)
-	warm("eggs: 1.3 MiB are to be warmed, and the cache has 1.0 MiB: eggsfuse --cache-size sets that\n", exitFailure, "")
-	warm("0 B in the cache\n", exitOK, "a/tiny")
+	warm("eggs: 1.3 MiB are to be warmed, and the cache has 1.0 MiB: eggsfuse --cache-size sets that\n", cli.ExitFailure, "")
+	warm("0 B in the cache\n", cli.ExitOK, "a/tiny")
 	require.NoError(t, m.Unmount())
 	m = mount(fuse.Config{})
 	warm("eggs: DIR/a/two: its mount has no cache: eggsfuse --cache-dir gives it one; its log says why not\n",
-		exitFailure, "a/two")
+		cli.ExitFailure, "a/two")
 }

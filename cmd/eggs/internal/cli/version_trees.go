@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -22,68 +22,68 @@ import (
 	"eggsfs/internal/display"
 )
 
-// versionTree is the tree in which undelete and snapshots find their paths.
-type versionTree struct {
+// VersionTree is the tree in which undelete and snapshots find their paths.
+type VersionTree struct {
 	undelete.Tree
-	c       *client.Client // nil without a key
-	isLocal bool           // its paths are this machine's
+	Client  *client.Client // nil without a key
+	IsLocal bool           // its paths are this machine's
 }
 
-var mountsTree = versionTree{Tree: keyless.Tree{}, isLocal: true}
+var mountsTree = VersionTree{Tree: keyless.Tree{}, IsLocal: true}
 
-func clusterTree(c *client.Client) versionTree {
-	return versionTree{Tree: private.MaintenanceOf(c).Versions(), c: c}
+func ClusterTree(c *client.Client) VersionTree {
+	return VersionTree{Tree: private.MaintenanceOf(c).Versions(), Client: c}
 }
 
-// clean checks a path of the command line.
-func (t versionTree) clean(p string) (string, error) {
-	if t.isLocal {
+// Clean checks a path of the command line.
+func (t VersionTree) Clean(p string) (string, error) {
+	if t.IsLocal {
 		return p, nil
 	}
 	return fspath.Clean(p)
 }
 
-// errorAt adds the path that the error of an operation is about.
-func (t versionTree) errorAt(op, p string, err error) error {
-	if !t.isLocal {
-		return errorAt(p, err)
+// ErrorAt adds the path that the error of an operation is about.
+func (t VersionTree) ErrorAt(op, p string, err error) error {
+	if !t.IsLocal {
+		return ErrorAt(p, err)
 	}
-	if _, ok := err.(*eggs.Error); ok && pathKinds[eggs.KindOf(err)] { // its objects are ids
+	if _, ok := err.(*eggs.Error); ok && PathKinds[eggs.KindOf(err)] { // its objects are ids
 		kind := eggs.KindOf(err)
-		err = plainError{cmp.Or(causeText(err, kind), kind.String()), err}
+		err = plainError{cmp.Or(CauseText(err, kind), kind.String()), err}
 	}
 	return keyless.Fail(op, p, err)
 }
 
-// versionsCommand is what undelete and snapshots do with their paths.
-type versionsCommand func(ctx context.Context, t versionTree, paths []string) error
+// VersionsCommand is what undelete and snapshots do with their paths.
+type VersionsCommand func(ctx context.Context, t VersionTree, paths []string) error
 
-// inCluster is the RunE of such a command for paths in the cluster.
-func (run versionsCommand) inCluster(o *options) runFunc {
-	return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-		return run(ctx, clusterTree(c), paths)
+// InCluster is the RunE of such a command for paths in the cluster.
+func (run VersionsCommand) InCluster(o *Options) runFunc {
+	return WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+		return run(ctx, ClusterTree(c), paths)
 	})
 }
 
-// onMounts is how such a command takes paths on a mount. It uses a key that may change them.
-func (run versionsCommand) onMounts(o *options) runFunc {
+// OnMounts is how such a command takes paths on a mount. It uses a key that may change them.
+func (run VersionsCommand) OnMounts(o *Options) runFunc {
 	return func(cmd *cobra.Command, a []string) error {
-		if o.missingKey() == nil {
+		if o.MissingKey() == nil {
 			if tree, ok := o.openMounted(cmd, a); ok {
-				defer closeClient(tree.c)
+				defer CloseClient(tree.Client)
 				return run(cmd.Context(), tree, a)
-			} else if asksForKey(cmd) {
-				return errNotThroughMount
+			} else if AsksForKey(cmd) {
+				return ErrNotThroughMount
 			}
-			o.say("note: the key is not used, since it cannot change these paths")
+			o.Say("note: the key is not used, since it cannot change these paths")
 		}
 		withoutKey := func(ctx context.Context, paths []string) error { return run(ctx, mountsTree, paths) }
-		return o.onMounts(withoutKey)(cmd, a)
+		return o.OnMounts(withoutKey)(cmd, a)
 	}
 }
 
 // leaveRemovedDirectory makes relative paths lead through the working directory's name, if that directory was removed.
-func (o *options) leaveRemovedDirectory(paths []*string) {
+func (o *Options) leaveRemovedDirectory(paths []*string) {
 	was := os.Getenv("PWD")
 	if _, err := unix.Getwd(); err != unix.ENOENT || !path.IsAbs(was) {
 		return
@@ -96,7 +96,7 @@ func (o *options) leaveRemovedDirectory(paths []*string) {
 			break
 		}
 	}
-	o.say("note: the working directory was removed; after its restore, run: cd %s", display.ShellWord(was))
+	o.Say("note: the working directory was removed; after its restore, run: cd %s", display.ShellWord(was))
 	for _, p := range paths {
 		if *p != "" && !path.IsAbs(*p) {
 			*p = up + path.Join(down, *p)
@@ -106,39 +106,39 @@ func (o *options) leaveRemovedDirectory(paths []*string) {
 
 // openMounted connects to the cluster on whose mount some local paths are. It reports false unless they are all on one,
 // and the key may change them.
-func (o *options) openMounted(cmd *cobra.Command, paths []string) (_ versionTree, ok bool) {
-	ctx, table := cmd.Context(), mountpath.Read(mountTable)
+func (o *Options) openMounted(cmd *cobra.Command, paths []string) (_ VersionTree, ok bool) {
+	ctx, table := cmd.Context(), mountpath.Read(MountTable)
 	at, device, ok := keyless.Locate(table, paths[0])
 	for _, p := range paths[1:] {
 		_, other, _ := keyless.Locate(table, p)
 		ok = ok && other == device
 	}
 	if !ok {
-		return versionTree{}, false
+		return VersionTree{}, false
 	}
 	c, seeds, err := o.connectMounted(cmd, at)
 	if err != nil {
-		return versionTree{}, false
+		return VersionTree{}, false
 	}
 	source := strings.Split(at.Addresses, ",")
 	_, reaches := mountedBase(ctx, c, at)
 	if !reaches || private.Of(c).HasReaderKey() || !nodeaddr.ClusterOf(c.Routes(), seeds).Includes(source) {
 		c.Close()
-		return versionTree{}, false
+		return VersionTree{}, false
 	}
-	return versionTree{Tree: mountedTree{private.MaintenanceOf(c).Versions(), device}, c: c, isLocal: true}, true
+	return VersionTree{Tree: mountedTree{private.MaintenanceOf(c).Versions(), device}, Client: c, IsLocal: true}, true
 }
 
 // connectMounted connects to the cluster of a mount, unless --cluster names one. It returns the addresses that it used.
-func (o *options) connectMounted(cmd *cobra.Command, at mountpath.Location) (*client.Client, []string, error) {
+func (o *Options) connectMounted(cmd *cobra.Command, at mountpath.Location) (*client.Client, []string, error) {
 	seeds := strings.Split(at.Addresses, ",")
 	if len(nodeaddr.ClusterOf(nil, seeds)) == 0 {
 		return nil, nil, errors.New("the option fsname hides the addresses of the mount")
 	}
 	if cmd.Flags().Changed("cluster") {
-		seeds = strings.Split(o.cluster, ",")
+		seeds = strings.Split(o.Cluster, ",")
 	}
-	c, err := client.Open(cmd.Context(), client.Config{Addrs: seeds, KeyFile: o.keyFile, Timeout: o.timeout})
+	c, err := client.Open(cmd.Context(), client.Config{Addrs: seeds, KeyFile: o.KeyFile, Timeout: o.Timeout})
 	return c, seeds, err
 }
 
@@ -153,7 +153,7 @@ func (mountedTree) Resolve(_ context.Context, p string, _ eggs.Time) (string, er
 func (t mountedTree) Existing(_ context.Context, p string) (undelete.Dir, error) {
 	var st unix.Stat_t
 	err := unix.Stat(p, &st)
-	id, isPresent := directoryOf(st.Ino)
+	id, isPresent := DirectoryOf(st.Ino)
 	switch {
 	case err != nil:
 	case st.Mode&unix.S_IFMT != unix.S_IFDIR:

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -27,18 +27,18 @@ type tally struct {
 	wantedBytes atomic.Int64
 	counted     atomic.Bool // nothing more will be found
 
-	bars *mpb.Progress // nil without a terminal
+	Bars *mpb.Progress // nil without a terminal
 	bar  *mpb.Bar
 }
 
 const tallySteps = 1000 // of the bar
 
-func newTally(o *options) *tally {
+func NewTally(o *Options) *tally {
 	t := &tally{began: time.Now()}
-	if o.onTerminal() {
-		t.bars = mpb.New(mpb.WithOutput(os.Stderr), mpb.WithWidth(20))
-		t.bar = t.bars.AddBar(tallySteps, mpb.AppendDecorators(decor.Any(func(decor.Statistics) string {
-			return t.text(time.Since(t.began))
+	if o.OnTerminal() {
+		t.Bars = mpb.New(mpb.WithOutput(os.Stderr), mpb.WithWidth(20))
+		t.bar = t.Bars.AddBar(tallySteps, mpb.AppendDecorators(decor.Any(func(decor.Statistics) string {
+			return t.Text(time.Since(t.began))
 		})))
 	}
 	return t
@@ -83,8 +83,8 @@ func (t *tally) done() float64 {
 	return min(float64(done)/float64(all), 1)
 }
 
-// text is one line about the copy.
-func (t *tally) text(took time.Duration) string {
+// Text is one line about the copy.
+func (t *tally) Text(took time.Duration) string {
 	size := func(n int64) string { return humanize.IBytes(uint64(n)) }
 	files, bytes, done := t.files.Load(), t.bytes.Load(), t.done()
 	line := display.Count(files, "file")
@@ -98,7 +98,7 @@ func (t *tally) text(took time.Duration) string {
 	if all := t.wantedBytes.Load() - t.sameBytes.Load(); t.counted.Load() && all > bytes {
 		line += " of " + size(all)
 	}
-	line += ", " + speed(bytes, took)
+	line += ", " + Speed(bytes, took)
 	if done > 0 && done < 1 && took > 2*time.Second {
 		left := time.Duration(float64(took) * (1 - done) / done)
 		line += fmt.Sprintf(", %s left", left.Round(time.Second))
@@ -106,13 +106,13 @@ func (t *tally) text(took time.Duration) string {
 	return line
 }
 
-// stop leaves the last line on the terminal.
-func (t *tally) stop() {
-	if t.bars != nil {
+// Stop leaves the last line on the terminal.
+func (t *tally) Stop() {
+	if t.Bars != nil {
 		if t.done() == 1 {
 			t.bar.SetCurrent(tallySteps)
 		}
 		t.bar.Abort(false) // does nothing when it is full
-		t.bars.Wait()
+		t.Bars.Wait()
 	}
 }

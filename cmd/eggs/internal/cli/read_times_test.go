@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"slices"
@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"eggsfs/client"
-	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -24,17 +23,5 @@ func TestUnrecordedReaders(t *testing.T) {
 	}
 	if got := unrecordedReaders(slices.Repeat(clients, 100)); !strings.HasSuffix(got, ", and 195 more") {
 		t.Errorf("200 clients are named as %s", got)
-	}
-}
-
-// The files of a replica are read at its source, so they look unread here.
-func TestReplicasLackReads(t *testing.T) {
-	s := newCommandScript(t)
-	s.run(exitOK, "volume make /own")
-	s.run(exitOK, "volume make /replica")
-	_, err := s.c.Follow(t.Context(), &wire.Mirror{Volume: uint64(s.attr("/replica").ID)})
-	require.NoError(t, err)
-	for _, line := range []string{"du -q --unread 30d", "find -q -atime +30"} {
-		s.run(exitOK, line, "lack the reads of their sources: /replica")
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -10,8 +10,8 @@ import (
 // Without cgo, package user reads only /etc/passwd and /etc/group. These functions therefore also ask the system's own
 // programs, which find the accounts of LDAP, SSSD and the other sources in nsswitch.conf(5).
 
-// lookupUser returns the id and the login group of the user with this name.
-func lookupUser(name string) (uid, gid string, found bool) {
+// LookupUser returns the id and the login group of the user with this name.
+func LookupUser(name string) (uid, gid string, found bool) {
 	if u, err := user.Lookup(name); err == nil {
 		return u.Uid, u.Gid, true
 	}
@@ -22,8 +22,8 @@ func lookupUser(name string) (uid, gid string, found bool) {
 	return uid, outputOf("id", "-g", "--", name), true
 }
 
-// userName returns the name of a user, or "".
-func userName(uid uint32) string {
+// UserName returns the name of a user, or "".
+func UserName(uid uint32) string {
 	if u, err := user.LookupId(fmt.Sprint(uid)); err == nil {
 		return u.Username
 	}
@@ -31,8 +31,8 @@ func userName(uid uint32) string {
 	return name
 }
 
-// lookupGroup returns the id of the group with this name.
-func lookupGroup(name string) (gid string, found bool) {
+// LookupGroup returns the id of the group with this name.
+func LookupGroup(name string) (gid string, found bool) {
 	if g, err := user.LookupGroup(name); err == nil {
 		return g.Gid, true
 	}

@@ -1,17 +1,13 @@
-package main
+package cli
 
 import (
-	"fmt"
 	"io"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
-	"eggsfs/internal/testing/require"
+	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -21,16 +17,16 @@ func TestBars(t *testing.T) {
 	stderr := os.Stderr
 	defer func() { os.Stderr = stderr }()
 	copied := func(size int64) (stop func()) {
-		p := (&options{}).progress("f", size)
+		p := (&Options{}).Progress("f", size)
 		_, _ = p.Write(make([]byte, 1<<20))
-		return p.stop
+		return p.Stop
 	}
 	for _, x := range []struct {
 		name, shows string
 		begin       func() (stop func())
 	}{
 		{"fsck", "42 %", func() func() {
-			show, stop := fraction(&options{}, "checking")
+			show, stop := Fraction(&Options{}, "checking")
 			show(0.42)
 			return stop
 		}},
@@ -39,7 +35,7 @@ func TestBars(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			var screen *os.File
-			screen, os.Stderr = terminal(t)
+			screen, os.Stderr = clitest.Terminal(t)
 			stop := x.begin()
 			var seen strings.Builder
 			for b := make([]byte, 1000); !strings.Contains(seen.String(), x.shows); {
@@ -58,22 +54,4 @@ func TestBars(t *testing.T) {
 			}
 		})
 	}
-}
-
-// terminal returns the two ends of one.
-func terminal(t *testing.T) (screen, tty *os.File) {
-	t.Helper()
-	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
-	require.NoError(t, err)
-	screen = os.NewFile(uintptr(fd), "/dev/ptmx")
-	t.Cleanup(func() { screen.Close() })
-	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
-	require.NoError(t, err)
-	require.NoError(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
-	require.NoError(t, unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 25, Col: 100}))
-	require.NoError(t, screen.SetReadDeadline(time.Now().Add(wait.Limit)))
-	tty, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|syscall.O_NOCTTY, 0)
-	require.NoError(t, err)
-	t.Cleanup(func() { tty.Close() })
-	return screen, tty
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -20,17 +20,17 @@ import (
 
 var errDeclined = errors.New("not confirmed: nothing was changed")
 
-// withYesFlag adds --yes to a command that can remove protection.
-func (o *options) withYesFlag(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask on a terminal before protection is removed")
+// WithYesFlag adds --yes to a command that can remove protection.
+func (o *Options) WithYesFlag(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVarP(&o.Yes, "yes", "y", false, "do not ask on a terminal before protection is removed")
 	return cmd
 }
 
-// unprotect makes a change. losses has a sentence for each protection that it removes. A user at a terminal has to
+// Unprotect makes a change. losses has a sentence for each protection that it removes. A user at a terminal has to
 // confirm them first. Otherwise they are printed once the change is made, even with --quiet.
-func (o *options) unprotect(ctx context.Context, losses []string, change func() error) error {
-	asks := o.asks()
-	if err := o.confirmLosses(ctx, losses...); err != nil {
+func (o *Options) Unprotect(ctx context.Context, losses []string, change func() error) error {
+	asks := o.Asks()
+	if err := o.ConfirmLosses(ctx, losses...); err != nil {
 		return err
 	}
 	err := change()
@@ -40,30 +40,30 @@ func (o *options) unprotect(ctx context.Context, losses []string, change func() 
 	return err
 }
 
-// confirmLosses lets a user at a terminal confirm some losses. In a script it does nothing.
-func (o *options) confirmLosses(ctx context.Context, losses ...string) error {
-	if len(losses) == 0 || !o.asks() {
+// ConfirmLosses lets a user at a terminal confirm some losses. In a script it does nothing.
+func (o *Options) ConfirmLosses(ctx context.Context, losses ...string) error {
+	if len(losses) == 0 || !o.Asks() {
 		return nil
 	}
 	o.printLosses(losses)
-	agreed, err := askYesNo(ctx, "Continue?")
+	agreed, err := AskYesNo(ctx, "Continue?")
 	if err == nil && !agreed {
 		return errDeclined
 	}
 	return err
 }
 
-func (o *options) printLosses(losses []string) {
+func (o *Options) printLosses(losses []string) {
 	for _, loss := range losses {
-		o.warn("%s", loss)
+		o.Warn("%s", loss)
 	}
 }
 
-// asks reports whether a question is wanted, and whether somebody can see and answer it. The kernel would stop a
+// Asks reports whether a question is wanted, and whether somebody can see and answer it. The kernel would stop a
 // background job that reads its terminal.
-func (o *options) asks() bool {
+func (o *Options) Asks() bool {
 	in := int(os.Stdin.Fd())
-	if o.yes || !term.IsTerminal(in) || !term.IsTerminal(int(os.Stderr.Fd())) {
+	if o.Yes || !term.IsTerminal(in) || !term.IsTerminal(int(os.Stderr.Fd())) {
 		return false
 	}
 	foreground, err := unix.IoctlGetUint32(in, unix.TIOCGPGRP) // fails unless it is the controlling terminal
@@ -84,10 +84,10 @@ func wasTyped() bool {
 	return slices.Contains([]string{"sudo", "doas", "runuser"}, strings.TrimSpace(string(name)))
 }
 
-// askYesNo reports whether the user answers a question with yes.
-func askYesNo(ctx context.Context, question string) (bool, error) {
+// AskYesNo reports whether the user answers a question with yes.
+func AskYesNo(ctx context.Context, question string) (bool, error) {
 	fmt.Fprint(os.Stderr, question, " [y/N] ")
-	answer, err := orInterrupted(ctx, func() (string, error) { return bufio.NewReader(os.Stdin).ReadString('\n') })
+	answer, err := OrInterrupted(ctx, func() (string, error) { return bufio.NewReader(os.Stdin).ReadString('\n') })
 	if err != nil {
 		fmt.Fprintln(os.Stderr)
 		if errors.Is(err, io.EOF) || ctx.Err() != nil {
@@ -99,8 +99,8 @@ func askYesNo(ctx context.Context, question string) (bool, error) {
 	return answer == "y" || answer == "yes", nil
 }
 
-// durationInWords spells out the units, so that a user who has taken 6m for six months notices it.
-func durationInWords(d time.Duration) string {
+// DurationInWords spells out the units, so that a user who has taken 6m for six months notices it.
+func DurationInWords(d time.Duration) string {
 	var words []string
 	for _, unit := range []struct {
 		length time.Duration
@@ -115,4 +115,25 @@ func durationInWords(d time.Duration) string {
 		return fmt.Sprintf("%g seconds", d.Seconds())
 	}
 	return strings.Join(words, " ")
+}
+
+// OrInterrupted returns what do returns, or the context's error as soon as the context ends. It is for reads of a pipe,
+// which can't be canceled. The command ends then, so it does not matter that do goes on.
+func OrInterrupted[T any](ctx context.Context, do func() (T, error)) (T, error) {
+	type result struct {
+		v   T
+		err error
+	}
+	done := make(chan result, 1)
+	go func() {
+		v, err := do()
+		done <- result{v, err}
+	}()
+	select {
+	case r := <-done:
+		return r.v, r.err
+	case <-ctx.Done():
+		var none T
+		return none, ctx.Err()
+	}
 }

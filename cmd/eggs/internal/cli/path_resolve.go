@@ -1,6 +1,4 @@
-package main
-
-// This file decides what the paths of a command line mean, before the command runs.
+package cli
 
 import (
 	"cmp"
@@ -20,29 +18,29 @@ import (
 	"eggsfs/eggs"
 )
 
-// resolveFirst makes all commands below one resolve their paths. Those that parse their own flags do it themselves.
-func (o *options) resolveFirst(parent *cobra.Command) {
+// ResolveFirst makes all commands below one resolve their paths. Those that parse their own flags do it themselves.
+func (o *Options) ResolveFirst(parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
-		o.resolveFirst(cmd)
+		o.ResolveFirst(cmd)
 		if inCluster := cmd.RunE; inCluster != nil && !cmd.DisableFlagParsing {
-			cmd.RunE = func(cmd *cobra.Command, a []string) error { return o.runResolved(cmd, a, inCluster) }
+			cmd.RunE = func(cmd *cobra.Command, a []string) error { return o.RunResolved(cmd, a, inCluster) }
 		}
 	}
 }
 
-// runResolved runs a command through the mount if that can answer it, so that it prints paths as they were given.
-// Otherwise it runs inCluster with paths in the cluster.
-func (o *options) runResolved(cmd *cobra.Command, a []string, inCluster runFunc) error {
+// RunResolved runs a command through the mount if that can answer it, so that it prints paths as they were given.
+// Otherwise it runs InCluster with paths in the cluster.
+func (o *Options) RunResolved(cmd *cobra.Command, a []string, inCluster runFunc) error {
 	a = slices.Clone(a)
 	paths := pathsOf(cmd, a)
-	if name := commandName(cmd); name == "undelete" || name == "snapshots" {
+	if name := CommandName(cmd); name == "undelete" || name == "snapshots" {
 		o.leaveRemovedDirectory(paths)
 	}
 	if err := o.awaitLocal(cmd.Context(), localArguments(cmd, a)); err != nil {
 		return err
 	}
 	if onMount := o.throughMounts[cmd]; onMount != nil && o.asksMount(cmd, paths) && o.mountIsCurrent(cmd, paths) {
-		if err := onMount(cmd, a); err != errNotThroughMount {
+		if err := onMount(cmd, a); err != ErrNotThroughMount {
 			return err
 		}
 	}
@@ -52,28 +50,28 @@ func (o *options) runResolved(cmd *cobra.Command, a []string, inCluster runFunc)
 	return inCluster(cmd, a)
 }
 
-// isRelative leaves out "-", which is never meant as a name.
-func isRelative(p string) bool { return p != "" && p != "-" && !path.IsAbs(p) }
+// IsRelative leaves out "-", which is never meant as a name.
+func IsRelative(p string) bool { return p != "" && p != "-" && !path.IsAbs(p) }
 
 // newResolver returns a resolver for the command's cluster.
-func (o *options) newResolver(ctx context.Context, table mountpath.Table) *resolver {
-	return &resolver{table: table, open: func() (*client.Client, []string, error) {
-		c, err := o.open(ctx)
-		return c, strings.Split(o.cluster, ","), err
+func (o *Options) newResolver(ctx context.Context, table mountpath.Table) *Resolver {
+	return &Resolver{table: table, open: func() (*client.Client, []string, error) {
+		c, err := o.Open(ctx)
+		return c, strings.Split(o.Cluster, ","), err
 	}}
 }
 
 // resolve replaces the relative paths on mounts, and refuses the absolute ones that are meant as paths on a mount. It
 // connects only if there are some. The command refuses the remaining relative paths.
-func (o *options) resolve(cmd *cobra.Command, paths []*string) (err error) {
+func (o *Options) resolve(cmd *cobra.Command, paths []*string) (err error) {
 	if len(paths) == 0 {
 		return nil
 	}
 	ctx := cmd.Context()
-	r := o.newResolver(ctx, mountpath.Read(mountTable))
+	r := o.newResolver(ctx, mountpath.Read(MountTable))
 	defer r.close()
 	for i, p := range paths {
-		if isRelative(*p) && len(r.table) > 0 {
+		if IsRelative(*p) && len(r.table) > 0 {
 			if *p, err = r.translate(ctx, *p, takesSymlink(cmd, i == 0)); err != nil {
 				return err
 			}
@@ -82,7 +80,7 @@ func (o *options) resolve(cmd *cobra.Command, paths []*string) (err error) {
 		if _, onMount := r.table.Locate(*p); !onMount || !path.IsAbs(*p) {
 			continue
 		}
-		if err := r.connect(); err != nil && commandName(cmd) == "mirror run" { // it waits for the cluster itself
+		if err := r.connect(); err != nil && CommandName(cmd) == "mirror run" { // it waits for the cluster itself
 			return nil
 		} else if err != nil {
 			return err
@@ -103,7 +101,7 @@ type reached struct {
 	atSymlink bool     // the first of those is one
 }
 
-func (r *resolver) reach(ctx context.Context, p string) (to reached, err error) {
+func (r *Resolver) reach(ctx context.Context, p string) (to reached, err error) {
 	if to.dir, err = r.start(ctx, p); err != nil {
 		return to, err
 	}
@@ -124,7 +122,7 @@ func (r *resolver) reach(ctx context.Context, p string) (to reached, err error) 
 
 // translate returns the path in the cluster of a relative path on a mount, and any other relative path unchanged. It
 // keeps a final "/" or ".", to which commands give a meaning.
-func (r *resolver) translate(ctx context.Context, p string, takesSymlink bool) (string, error) {
+func (r *Resolver) translate(ctx context.Context, p string, takesSymlink bool) (string, error) {
 	to, err := r.reach(ctx, p)
 	if err != nil {
 		return "", err
@@ -147,17 +145,17 @@ func (r *resolver) translate(ctx context.Context, p string, takesSymlink bool) (
 	case slices.Contains(to.rest, ".."): // the cluster could resolve that to something outside of the mount
 		return "", fspath.ErrorAt(p, eggs.NotExist)
 	case isMountpoint && strings.Trim(rest, "/") == "": // the cluster has another name for it
-		return "", usageError{fmt.Errorf("%s: a mount point: for what is in it, add /. to the path", quoted(p))}
+		return "", UsageError{fmt.Errorf("%s: a mount point: for what is in it, add /. to the path", Quoted(p))}
 	case to.atSymlink && !namesSymlink: // the cluster would follow it from its own root
-		return "", usageError{fmt.Errorf("%s: a symlink: name its target, or add /. to the link if that is a directory",
-			quoted(p))}
+		return "", UsageError{fmt.Errorf("%s: a symlink: name its target, or add /. to the link if that is a directory",
+			Quoted(p))}
 	case to.dir.id != 0:
 		return cmp.Or(strings.TrimSuffix(to.dir.path, "/")+rest, "/"), nil
 	}
 	why := "a relative path must be in the present tree of this cluster and key"
-	if at.ReadOnly && r.own.Includes(strings.Split(at.Addresses, ",")) {
+	if at.ReadOnly && r.Own.Includes(strings.Split(at.Addresses, ",")) {
 		why = "a relative path must not be on a read-only mount, which may show the past"
 	}
 	at.Below = path.Join(at.Below, rest)
-	return "", hintedError{usageError{errors.New(quoted(p) + ": " + why)}, []string{r.hint(ctx, p, at)}}
+	return "", hintedError{UsageError{errors.New(Quoted(p) + ": " + why)}, []string{r.Hint(ctx, p, at)}}
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"context"
@@ -34,24 +34,24 @@ func (e hintedError) Unwrap() error { return e.error }
 
 // examine adds a hint for such a path. It refuses one whose parent and mount point are missing too, if the mount is of
 // this cluster. Another missing path may be one to create.
-func (r *resolver) examine(ctx context.Context, p string, hints *mountHints) error {
+func (r *Resolver) examine(ctx context.Context, p string, hints *mountHints) error {
 	missing := func(p string) bool {
-		_, err := r.c.Walk(ctx, p)
+		_, err := r.Client.Walk(ctx, p)
 		return errors.Is(err, eggs.NotExist)
 	}
 	at, _ := r.table.Locate(p)
 	if !missing(p) {
 		return nil
 	}
-	hint := r.hint(ctx, p, at)
+	hint := r.Hint(ctx, p, at)
 	if hint == "" {
 		return nil
 	}
 	if missing(at.Mountpoint) {
-		if missing(path.Dir(path.Clean(p))) && r.own.Includes(strings.Split(at.Addresses, ",")) {
+		if missing(path.Dir(path.Clean(p))) && r.Own.Includes(strings.Split(at.Addresses, ",")) {
 			way := fmt.Sprintf("if you mean that path in the cluster, first run: eggs mkdir -p %s && eggs mkdir %s",
 				display.ShellWord(path.Dir(at.Mountpoint)), display.ShellWord(at.Mountpoint))
-			refusal := plainError{quoted(p) + ": not a path in the cluster", eggs.NotExist}
+			refusal := plainError{Quoted(p) + ": not a path in the cluster", eggs.NotExist}
 			return hintedError{refusal, []string{hint, way}}
 		}
 		hints.suspicious = true
@@ -62,9 +62,9 @@ func (r *resolver) examine(ctx context.Context, p string, hints *mountHints) err
 	return nil
 }
 
-// withMountHints adds the hints to the result of a command.
-func (o *options) withMountHints(err error) error {
-	if o.mounted.refusal != nil && exitCode(err) == exitNotFound {
+// WithMountHints adds the hints to the result of a command.
+func (o *Options) WithMountHints(err error) error {
+	if o.mounted.refusal != nil && ExitCode(err) == ExitNotFound {
 		return o.mounted.refusal
 	}
 	if refusal, ok := o.mounted.refusal.(hintedError); ok {
@@ -75,32 +75,32 @@ func (o *options) withMountHints(err error) error {
 	}
 	if o.mounted.suspicious {
 		for _, hint := range o.mounted.lines {
-			o.say("note: %s", hint)
+			o.Say("note: %s", hint)
 		}
 	}
 	return err
 }
 
-// hint says how a path on a mount is written for this client. It returns "" if that is the same.
-func (r *resolver) hint(ctx context.Context, p string, at mountpath.Location) string {
+// Hint says how a path on a mount is written for this client. It returns "" if that is the same.
+func (r *Resolver) Hint(ctx context.Context, p string, at mountpath.Location) string {
 	source := strings.Split(at.Addresses, ",")
-	if r.own.Excludes(source) {
+	if r.Own.Excludes(source) {
 		return fmt.Sprintf("%s is on the mount %s of another cluster; with --cluster %s it is %s",
-			quoted(p), quoted(at.Mountpoint), display.ShellWord(at.Addresses), asArguments(at.Base, at.Below))
+			Quoted(p), Quoted(at.Mountpoint), display.ShellWord(at.Addresses), asArguments(at.Base, at.Below))
 	}
-	base, ok := mountedBase(ctx, r.c, at)
+	base, ok := mountedBase(ctx, r.Client, at)
 	switch {
 	case path.Join(base, at.Below) == path.Clean(p):
 		return ""
 	case !ok:
 		return fmt.Sprintf("%s is on the mount %s of %s; with that mount's key it is %s",
-			quoted(p), quoted(at.Mountpoint), quoted(at.Addresses), asArguments(at.Base, at.Below))
+			Quoted(p), Quoted(at.Mountpoint), Quoted(at.Addresses), asArguments(at.Base, at.Below))
 	}
 	where := "in the cluster"
-	if !r.own.Includes(source) {
+	if !r.Own.Includes(source) {
 		where = "if that is of this cluster,"
 	}
-	return fmt.Sprintf("%s is on the mount %s; %s it is %s", quoted(p), quoted(at.Mountpoint), where,
+	return fmt.Sprintf("%s is on the mount %s; %s it is %s", Quoted(p), Quoted(at.Mountpoint), where,
 		asArguments(base, at.Below))
 }
 
@@ -110,7 +110,7 @@ func mountedBase(ctx context.Context, c *client.Client, at mountpath.Location) (
 	if a, err := c.Walk(ctx, at.Base); err == nil && a.ID.Ino() == at.BaseInode {
 		return at.Base, true
 	}
-	id, ok := directoryOf(at.BaseInode)
+	id, ok := DirectoryOf(at.BaseInode)
 	if !ok {
 		return at.Base, false
 	}
@@ -121,8 +121,8 @@ func mountedBase(ctx context.Context, c *client.Client, at mountpath.Location) (
 	return at.Base, false
 }
 
-// directoryOf returns the directory that has an inode number on mounts. It reports false for those in .snapshot.
-func directoryOf(ino uint64) (eggs.InodeID, bool) {
+// DirectoryOf returns the directory that has an inode number on mounts. It reports false for those in .snapshot.
+func DirectoryOf(ino uint64) (eggs.InodeID, bool) {
 	const kindBits = 2 // see InodeID.Ino
 	id := eggs.MakeInodeID(eggs.KindDirectory, ino>>kindBits)
 	return id, id.Ino() == ino

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"cmp"
@@ -19,11 +19,11 @@ import (
 // because disks are away, before the rest is abandoned: more than run concurrently.
 const maxUnreachable = 64
 
-// failures prints what went wrong with some of many things as soon as it does: a list of all could fill the memory.
-type failures struct {
-	out  io.Writer       // default: standard error
+// Failures prints what went wrong with some of many things as soon as it does: a list of all could fill the memory.
+type Failures struct {
+	Out  io.Writer       // default: standard error
 	user context.Context // ends when the user interrupts
-	stop context.CancelCauseFunc
+	Stop context.CancelCauseFunc
 
 	mu     sync.Mutex
 	n      int
@@ -33,14 +33,14 @@ type failures struct {
 	silent int   // failures in a row because no node answered
 }
 
-// failuresIn returns failures, and a context for the work that is canceled when the remaining work would fail too.
-func failuresIn(ctx context.Context) (context.Context, *failures) {
+// FailuresIn returns failures, and a context for the work that is canceled when the remaining work would fail too.
+func FailuresIn(ctx context.Context) (context.Context, *Failures) {
 	work, stop := context.WithCancelCause(ctx)
-	return work, &failures{user: ctx, stop: stop}
+	return work, &Failures{user: ctx, Stop: stop}
 }
 
 // Add prints an error, unless the work has ended and the error is a consequence of that.
-func (f *failures) Add(ctx context.Context, err error) {
+func (f *Failures) Add(ctx context.Context, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err == nil {
@@ -51,7 +51,7 @@ func (f *failures) Add(ctx context.Context, err error) {
 		return
 	}
 	if errors.Is(err, client.ErrSnapshotRemoved) {
-		f.stop(err)
+		f.Stop(err)
 		return
 	}
 	f.first = cmp.Or(f.first, err)
@@ -59,11 +59,11 @@ func (f *failures) Add(ctx context.Context, err error) {
 		f.full = cmp.Or(f.full, err) // running copies continue, since their space may be allocated
 		return
 	}
-	f.printLocked("eggs: " + userMessage(err))
+	f.printLocked("eggs: " + UserMessage(err))
 	switch eggs.KindOf(err) {
 	case eggs.Unavailable, eggs.Timeout, eggs.NotLeader, eggs.BadDisk:
 		if f.silent++; f.silent >= maxUnreachable {
-			f.stop(err)
+			f.Stop(err)
 		}
 	default:
 		f.silent = 0
@@ -80,27 +80,27 @@ func isNoSpace(err error) bool {
 }
 
 // Ended reports whether no more work should be started.
-func (f *failures) Ended(ctx context.Context) bool {
+func (f *Failures) Ended(ctx context.Context) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return ctx.Err() != nil || f.full != nil
 }
 
-// print prints a message between the errors.
-func (f *failures) print(line string) {
+// Print prints a message between the errors.
+func (f *Failures) Print(line string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.printLocked(line)
 }
 
-func (f *failures) printLocked(line string) {
-	fmt.Fprintln(display.NewWriter(cmp.Or[io.Writer](f.out, os.Stderr)), line)
+func (f *Failures) printLocked(line string) {
+	fmt.Fprintln(display.NewWriter(cmp.Or[io.Writer](f.Out, os.Stderr)), line)
 }
 
-// end ends the work, whose context is ctx, and returns the error of all of it. places is the number of starting points,
+// End ends the work, whose context is ctx, and returns the error of all of it. places is the number of starting points,
 // and missing has the errors of those that were not found. What was printed is not printed again.
-func (f *failures) end(ctx context.Context, places int, missing []error) error {
-	defer f.stop(nil)
+func (f *Failures) End(ctx context.Context, places int, missing []error) error {
+	defer f.Stop(nil)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
@@ -109,15 +109,15 @@ func (f *failures) end(ctx context.Context, places int, missing []error) error {
 	case errors.Is(context.Cause(ctx), client.ErrSnapshotRemoved):
 		return context.Cause(ctx)
 	case ctx.Err() != nil:
-		return partlyError{context.Cause(ctx)}
+		return PartlyError{context.Cause(ctx)}
 	case f.full != nil:
-		return partlyError{f.full}
+		return PartlyError{f.full}
 	case f.n > 0 && len(missing) > 0:
-		return partlyError{errors.Join(missing...)}
+		return PartlyError{errors.Join(missing...)}
 	case f.n > 0 && !f.some:
-		return codeError{exitCode(f.first)}
+		return CodeError{ExitCode(f.first)}
 	case f.n > 0:
-		return codeError{exitPartly}
+		return CodeError{ExitPartly}
 	}
-	return allOf(places, missing)
+	return AllOf(places, missing)
 }

@@ -1,7 +1,4 @@
-package main
-
-// This file follows local paths name by name. On a mount it asks the cluster for each name, because the kernel caches
-// the names of directories: what it finds may have been renamed or removed since.
+package cli
 
 import (
 	"context"
@@ -24,15 +21,15 @@ import (
 // maxSymlinks are followed in one path, as by the kernel.
 const maxSymlinks = 40
 
-// resolver finds the paths of this machine's mounts in a cluster.
-type resolver struct {
+// Resolver finds the paths of this machine's mounts in a cluster.
+type Resolver struct {
 	table mountpath.Table
 	// open returns a client, and the addresses by which it was reached. It is called when a path first enters a mount.
 	open func() (*client.Client, []string, error)
 
-	c     *client.Client
-	own   nodeaddr.Cluster
-	found map[nameIn]found
+	Client *client.Client
+	Own    nodeaddr.Cluster
+	found  map[nameIn]found
 }
 
 // localDir is a directory that a local path leads to.
@@ -58,25 +55,25 @@ type found struct {
 	symlink string
 }
 
-func (r *resolver) connect() error {
-	if r.c != nil {
+func (r *Resolver) connect() error {
+	if r.Client != nil {
 		return nil
 	}
 	c, seeds, err := r.open()
 	if err == nil {
-		r.c, r.own = c, nodeaddr.ClusterOf(c.Routes(), seeds)
+		r.Client, r.Own = c, nodeaddr.ClusterOf(c.Routes(), seeds)
 	}
 	return err
 }
 
-func (r *resolver) close() {
-	if r.c != nil {
-		r.c.Close()
+func (r *Resolver) close() {
+	if r.Client != nil {
+		r.Client.Close()
 	}
 }
 
 // start returns the directory in which a path begins.
-func (r *resolver) start(ctx context.Context, p string) (*localDir, error) {
+func (r *Resolver) start(ctx context.Context, p string) (*localDir, error) {
 	name := "."
 	if path.IsAbs(p) {
 		name = "/"
@@ -87,7 +84,7 @@ func (r *resolver) start(ctx context.Context, p string) (*localDir, error) {
 
 // follow returns the directory that a path leads to from dir, or nil if there is none. It follows all symlinks, and
 // adds them to links.
-func (r *resolver) follow(ctx context.Context, dir *localDir, p string, links *int) (_ *localDir, err error) {
+func (r *Resolver) follow(ctx context.Context, dir *localDir, p string, links *int) (_ *localDir, err error) {
 	if path.IsAbs(p) {
 		if dir, err = r.start(ctx, p); err != nil {
 			return nil, err
@@ -108,7 +105,7 @@ func (r *resolver) follow(ctx context.Context, dir *localDir, p string, links *i
 }
 
 // lookup remembers its results, since a shell pattern can yield thousands of paths in one directory.
-func (r *resolver) lookup(ctx context.Context, dir *localDir, name string) (f found, err error) {
+func (r *Resolver) lookup(ctx context.Context, dir *localDir, name string) (f found, err error) {
 	f, known := r.found[nameIn{dir, name}]
 	switch {
 	case known:
@@ -134,7 +131,7 @@ func (r *resolver) lookup(ctx context.Context, dir *localDir, name string) (f fo
 	return f, nil
 }
 
-func (r *resolver) lookupLocal(ctx context.Context, dir *localDir, name string) (f found, err error) {
+func (r *Resolver) lookupLocal(ctx context.Context, dir *localDir, name string) (f found, err error) {
 	local := fspath.Join(dir.local, name)
 	if target, err := os.Readlink(local); err == nil {
 		return found{symlink: target}, nil
@@ -145,27 +142,27 @@ func (r *resolver) lookupLocal(ctx context.Context, dir *localDir, name string) 
 	return f, err
 }
 
-func (r *resolver) lookupInCluster(ctx context.Context, dir *localDir, name string) (f found, err error) {
+func (r *Resolver) lookupInCluster(ctx context.Context, dir *localDir, name string) (f found, err error) {
 	next := *dir
 	next.path = path.Join(dir.path, name)
 	var a client.Attr
 	if name == ".." {
-		a, err = r.c.Walk(ctx, next.path)
-	} else if e, failed := r.c.Lookup(ctx, dir.id, name); failed == nil {
+		a, err = r.Client.Walk(ctx, next.path)
+	} else if e, failed := r.Client.Lookup(ctx, dir.id, name); failed == nil {
 		a = *e.Attr
 	} else {
 		err = failed
 	}
 	switch {
-	case err != nil && !pathKinds[eggs.KindOf(err)]: // the command reports the others
-		return found{}, errorAt(next.path, err)
+	case err != nil && !PathKinds[eggs.KindOf(err)]: // the command reports the others
+		return found{}, ErrorAt(next.path, err)
 	case err != nil && name == fileattr.SnapshotDir: // only mounts have it
 		return found{dir: &localDir{local: fspath.Join(dir.local, name)}}, nil
 	case err != nil || !a.ID.IsDir():
 		return found{symlink: a.Symlink}, nil
 	}
 	next.id, next.local = a.ID, fspath.Join(dir.local, name)
-	if isAtOrBelow(next.path, next.top) { // the working directory may have been moved out of the mount
+	if IsAtOrBelow(next.path, next.top) { // the working directory may have been moved out of the mount
 		next.local = path.Join(next.localTop, strings.TrimPrefix(next.path, next.top))
 		if at, _ := r.table.Locate(next.local); at.Mountpoint != next.mountpoint { // another mount hides it
 			f.dir, err = r.locate(ctx, next.local, true)
@@ -177,7 +174,7 @@ func (r *resolver) lookupInCluster(ctx context.Context, dir *localDir, name stri
 
 // locate finds a local directory in the cluster by its inode. If the kernel has found that by a name, this holds only
 // for the root of a mount or of the key, whose names the cluster can't be asked for.
-func (r *resolver) locate(ctx context.Context, local string, byName bool) (*localDir, error) {
+func (r *Resolver) locate(ctx context.Context, local string, byName bool) (*localDir, error) {
 	dir := &localDir{local: local}
 	at, _, onMount := keyless.Locate(r.table, local)
 	if !onMount {
@@ -187,15 +184,15 @@ func (r *resolver) locate(ctx context.Context, local string, byName bool) (*loca
 		return nil, err
 	}
 	inode := directoryInode(local)
-	isRoot := at.Below == "/" || inode == r.c.Root().Ino()
-	if at.ReadOnly || !r.own.Includes(strings.Split(at.Addresses, ",")) || byName && !isRoot {
+	isRoot := at.Below == "/" || inode == r.Client.Root().Ino()
+	if at.ReadOnly || !r.Own.Includes(strings.Split(at.Addresses, ",")) || byName && !isRoot {
 		return dir, nil
 	}
 	p, ok := r.pathOf(ctx, path.Join(at.Base, at.Below), inode)
 	if !ok {
 		return dir, nil
 	}
-	dir.id, _ = directoryOf(inode)
+	dir.id, _ = DirectoryOf(inode)
 	dir.path, dir.mountpoint, dir.localTop = p, at.Mountpoint, at.Mountpoint
 	if dir.top, ok = r.pathOf(ctx, at.Base, directoryInode(at.Mountpoint)); !ok { // the key is confined to less
 		up := strings.Repeat("../", strings.Count(strings.TrimSuffix(p, "/"), "/"))
@@ -204,13 +201,13 @@ func (r *resolver) locate(ctx context.Context, local string, byName bool) (*loca
 	return dir, nil
 }
 
-// pathOf returns the present path of the directory that has an inode number, without symlinks. It tries guess first.
-func (r *resolver) pathOf(ctx context.Context, guess string, inode uint64) (string, bool) {
-	p, ok := mountedBase(ctx, r.c, mountpath.Location{Base: guess, BaseInode: inode})
+// PathOf returns the present path of the directory that has an inode number, without symlinks. It tries guess first.
+func (r *Resolver) pathOf(ctx context.Context, guess string, inode uint64) (string, bool) {
+	p, ok := mountedBase(ctx, r.Client, mountpath.Location{Base: guess, BaseInode: inode})
 	if !ok {
 		return "", false
 	}
-	name, err := eggsfs.New(r.c).WithContext(ctx).EvalSymlinks(p)
+	name, err := eggsfs.New(r.Client).WithContext(ctx).EvalSymlinks(p)
 	return path.Join("/", name), err == nil
 }
 

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -10,8 +10,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// topLevel returns the command below the root that cmd is, or belongs to.
-func topLevel(cmd *cobra.Command) *cobra.Command {
+// TopLevel returns the command below the root that cmd is, or belongs to.
+func TopLevel(cmd *cobra.Command) *cobra.Command {
 	for cmd.Parent().HasParent() {
 		cmd = cmd.Parent()
 	}
@@ -28,10 +28,10 @@ func worksInVolume(cmd *cobra.Command) bool {
 }
 
 // checkKeyScope fails if the client's key is confined, and the command concerns the whole cluster.
-func (o *options) checkKeyScope(c *client.Client) error {
-	if c.Root() == eggs.Root || o.command == nil || worksInVolume(o.command) {
+func (o *Options) checkKeyScope(c *client.Client) error {
+	if c.Root() == eggs.Root || o.Command == nil || worksInVolume(o.Command) {
 		return nil
 	}
 	return plainError{fmt.Sprintf("%s concerns the whole cluster, and this key is confined to a volume",
-		o.command.Name()), eggs.Permission}
+		o.Command.Name()), eggs.Permission}
 }
