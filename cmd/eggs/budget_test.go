@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
@@ -21,9 +22,9 @@ func (s commandScript) markErased(p string) string {
 		Dir: uint64(dir.ID), Until: 1 << 62, MaxBytes: dir.Policies.GetHistory().GetMaxBytes(),
 	}}})
 	require.NoError(s, err)
-	budgets, err := budgetsOf(s.Context(), s.c, p, dir.ID)
+	budgets, err := inspect.BudgetsOf(s.Context(), s.c, p, dir.ID)
 	require.NoError(s, err)
-	return cli.FormatChangeTime(completeSince(budgets))
+	return cli.FormatChangeTime(inspect.CompleteSince(budgets))
 }
 
 // omits runs a command line that must succeed without printing a text.

@@ -14,13 +14,14 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
 
 type clientsReport struct {
-	Clients    []clientRow      `json:"clients"`
-	Unanswered []unansweredNode `json:"unanswered_nodes"`
+	Clients    []clientRow              `json:"clients"`
+	Unanswered []inspect.UnansweredNode `json:"unanswered_nodes"`
 }
 
 type clientRow struct {
@@ -37,12 +38,6 @@ type clientRow struct {
 	Since       time.Time  `json:"since"`
 	LastRequest *time.Time `json:"last_request"`
 	Count       int        `json:"count"`
-}
-
-type unansweredNode struct {
-	ID    string `json:"id"`
-	Host  string `json:"host,omitempty"`
-	Error string `json:"error"`
 }
 
 func clientsCommand(o *cli.Options) *cobra.Command {
@@ -76,7 +71,7 @@ If a node does not answer, it is named, the list may be incomplete, and the exit
 }
 
 func clientsReportOf(all []client.ConnectedClient, unanswered map[eggs.NodeID]error, h display.Hosts) clientsReport {
-	r := clientsReport{Clients: []clientRow{}, Unanswered: []unansweredNode{}}
+	r := clientsReport{Clients: []clientRow{}, Unanswered: []inspect.UnansweredNode{}}
 	for _, x := range all {
 		row := clientRow{
 			Address: x.Address, Host: x.Host, Program: x.Program, PID: x.PID, Version: x.Version,
@@ -90,7 +85,9 @@ func clientsReportOf(all []client.ConnectedClient, unanswered map[eggs.NodeID]er
 		r.Clients = append(r.Clients, row)
 	}
 	for _, id := range slices.Sorted(maps.Keys(unanswered)) {
-		r.Unanswered = append(r.Unanswered, unansweredNode{id.String(), h[id], whyNoClients(unanswered[id])})
+		r.Unanswered = append(r.Unanswered, inspect.UnansweredNode{
+			ID: id.String(), Host: h[id], Error: inspect.WhyNoClients(unanswered[id]),
+		})
 	}
 	return r
 }
@@ -119,7 +116,8 @@ func (r clientsReport) print(o *cli.Options) (err error) {
 func (r clientsReport) printTable(out io.Writer) error {
 	w := cli.NewTable(out, "ADDRESS\tHOST\tPROGRAM\tVERSION\tKEY\tROLE\tSINCE\tLAST REQUEST\tMOUNT POINT")
 	for _, x := range r.Clients {
-		program, key, last := processCell(x.Program, uint32(x.PID)), cmp.Or(cli.Quoted(x.KeyName), "(cluster key)"), "-"
+		program := inspect.ProcessCell(x.Program, uint32(x.PID))
+		key, last := cmp.Or(cli.Quoted(x.KeyName), "(cluster key)"), "-"
 		if x.Count > 1 {
 			program = display.Count(x.Count, "client")
 		}
@@ -131,12 +129,4 @@ func (r clientsReport) printTable(out io.Writer) error {
 			display.Cell(x.MountPoint))
 	}
 	return w.Flush()
-}
-
-// processCell names the program of a client, and its pid if that is known.
-func processCell(program string, pid uint32) string {
-	if pid == 0 {
-		return display.Cell(program)
-	}
-	return fmt.Sprintf("%s[%d]", display.Cell(program), pid)
 }

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/membership"
@@ -49,14 +50,14 @@ discards the old versions whose content is lost, as 'eggs gc --lost' does.
 			if err != nil {
 				return err
 			}
-			if err := checkRebalanceSetting(m.Facts, put); err != nil {
+			if err := inspect.CheckRebalanceSetting(m.Facts, put); err != nil {
 				return err
 			}
-			err = o.Unprotect(ctx, clusterLosses(m.Facts, put, time.Now()), func() error {
+			err = o.Unprotect(ctx, inspect.ClusterLosses(m.Facts, put, time.Now()), func() error {
 				_, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: put}})
 				return err
 			})
-			if err == nil && confirmsRestore(m.Facts, put) {
+			if err == nil && inspect.ConfirmsRestore(m.Facts, put) {
 				return finishRestore(ctx, o, c)
 			}
 			return err
@@ -64,34 +65,6 @@ discards the old versions whose content is lost, as 'eggs gc --lost' does.
 	}
 	cmd.AddCommand(get, o.WithYesFlag(set))
 	return cmd
-}
-
-// clusterLosses describes the protection that a change of the settings removes.
-func clusterLosses(f *wire.Facts, put *wire.PutCluster, now time.Time) (losses []string) {
-	if put.Replicas != 0 && put.Replicas < f.Replicas {
-		losses = append(losses, fmt.Sprintf("the metadata gets %s, was %d, and then survives the loss of %s",
-			display.Count(int(put.Replicas), "replica"), f.Replicas, display.Count(int(put.Replicas/2), "node")))
-	}
-	was, is := safety.RetireAfter(f), time.Duration(put.RetireAfterNs)
-	switch {
-	case is != 0 && safety.HeldUntil(f, eggs.TimeOf(now)) != 0:
-		losses = append(losses, "the hold of the restored cluster ends, so the nodes erase blocks that a newer "+
-			"backup may need")
-	case was > 0 && is < 0:
-		losses = append(losses, "the blocks of an offline disk are never rebuilt automatically, was after "+
-			cli.DurationInWords(was))
-	case was > 0 && is > was:
-		losses = append(losses, fmt.Sprintf("the blocks of an offline disk are rebuilt after %s, was %s",
-			cli.DurationInWords(is), cli.DurationInWords(was)))
-	}
-	if confirmsRestore(f, put) {
-		losses = append(losses, "old versions whose content is lost are discarded")
-	}
-	return losses
-}
-
-func confirmsRestore(f *wire.Facts, put *wire.PutCluster) bool {
-	return put.RetireAfterNs != 0 && safety.RestoreUnconfirmed(f)
 }
 
 func printCluster(o *cli.Options, f *wire.Facts) error {
@@ -103,7 +76,7 @@ func printCluster(o *cli.Options, f *wire.Facts) error {
 		after = display.Duration(time.Duration(f.RetireAfterNs))
 	}
 	rebalance := "on"
-	if f.NoRebalance || !rebalances(f) {
+	if f.NoRebalance || !inspect.Rebalances(f) {
 		rebalance = "off"
 	}
 	if o.JSON() {

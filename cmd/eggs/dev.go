@@ -16,6 +16,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/procs"
@@ -156,7 +157,7 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 	if layout != nil {
 		d.describe(layout)
 	} else {
-		d.o.Say("by default, files are %s", filesPolicyInWords(eggs.FilesPolicy{}, d.command(), "/"))
+		d.o.Say("by default, files are %s", inspect.FilesPolicyInWords(eggs.FilesPolicy{}, d.command(), "/"))
 	}
 	d.advise()
 	return d.watch(ctx)

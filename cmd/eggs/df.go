@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/mount/mountctl"
@@ -24,13 +25,13 @@ type dfReport struct {
 // dfLine is the space of one directory, in bytes of file content.
 type dfLine struct {
 	cli.PathField
-	Used      int64      `json:"used_bytes"`
-	Deleted   int64      `json:"deleted_bytes"` // as in duLine
-	Available int64      `json:"available_bytes"`
-	Expansion float64    `json:"expansion"`       // bytes on disks for one byte of a large file
-	Quota     *quotaLine `json:"quota,omitempty"` // if it leaves less than the disks do
+	Used      int64              `json:"used_bytes"`
+	Deleted   int64              `json:"deleted_bytes"` // as in duLine
+	Available int64              `json:"available_bytes"`
+	Expansion float64            `json:"expansion"`       // bytes on disks for one byte of a large file
+	Quota     *inspect.QuotaLine `json:"quota,omitempty"` // if it leaves less than the disks do
 
-	Budgets []budgetLine `json:"budgets,omitempty"` // nearest first
+	Budgets []inspect.BudgetLine `json:"budgets,omitempty"` // nearest first
 }
 
 func dfCommand(o *cli.Options) *cobra.Command {
@@ -92,16 +93,16 @@ func df(ctx context.Context, c *client.Client, p string) (dfLine, error) {
 	if err != nil {
 		return dfLine{}, cli.ErrorAt(p, err)
 	}
-	quotas, err := quotasOf(ctx, c, p, dir.ID)
+	quotas, err := inspect.QuotasOf(ctx, c, p, dir.ID)
 	if err != nil {
 		return dfLine{}, cli.ErrorAt(p, err)
 	}
 	line := dfLineOf(p, mountctl.UsageOf(&dir), space, quotas)
-	line.Budgets, err = budgetsOf(ctx, c, p, dir.ID)
+	line.Budgets, err = inspect.BudgetsOf(ctx, c, p, dir.ID)
 	return line, cli.ErrorAt(p, err)
 }
 
-func dfLineOf(p string, used mountctl.Usage, space client.StatFS, quotas []quotaLine) dfLine {
+func dfLineOf(p string, used mountctl.Usage, space client.StatFS, quotas []inspect.QuotaLine) dfLine {
 	line := dfLine{
 		PathField: cli.FieldOf(p), Used: used.Bytes, Available: space.Available(),
 		Expansion: space.Expansion, Deleted: used.Retained,
@@ -126,7 +127,7 @@ func dfLineOf(p string, used mountctl.Usage, space client.StatFS, quotas []quota
 
 func (r dfReport) print(out io.Writer) error {
 	w := cli.NewTable(out, "USED\tAVAILABLE\tDELETED\tLIMITED BY\tPATH")
-	var budgets []budgetLine
+	var budgets []inspect.BudgetLine
 	for _, l := range r.Paths {
 		budgets = append(budgets, l.Budgets...)
 		limit := fmt.Sprintf("disks (%.3gx with parity)", l.Expansion)
@@ -137,7 +138,7 @@ func (r dfReport) print(out io.Writer) error {
 			humanize.IBytes(uint64(l.Available)), humanize.IBytes(uint64(l.Deleted)), limit, cli.Printed(l.Path))
 	}
 	fmt.Fprintln(w)
-	for _, note := range budgetNotes(budgets) {
+	for _, note := range inspect.BudgetNotes(budgets) {
 		fmt.Fprintln(w, note)
 	}
 	d := r.Disks

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -29,7 +30,7 @@ func TestDF(t *testing.T) {
 			Path      string
 			Used      int64 `json:"used_bytes"`
 			Available int64 `json:"available_bytes"`
-			Quota     *quotaLine
+			Quota     *inspect.QuotaLine
 		}
 		Disks health.DiskSpace
 	}

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/model/policytags"
@@ -49,7 +50,7 @@ settings do not list it.
 }
 
 func addDisk(ctx context.Context, o *cli.Options, c *client.Client, node *wire.NodeFact, req *wire.AddDisk) error {
-	if err := checkAddsDisks(node); err != nil {
+	if err := inspect.CheckAddsDisks(node); err != nil {
 		return err
 	}
 	id := eggs.NodeID(node.Id)

@@ -11,34 +11,24 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/internal/mount/mountctl"
 )
-
-// usageLine is how much is in a directory and below it.
-type usageLine struct {
-	Bytes       int64 `json:"bytes"`
-	Files       int64 `json:"files"`
-	Directories int64 `json:"directories"`
-}
-
-func (u *usageLine) String() string {
-	return fmt.Sprintf("%s (%s bytes) in %s files, %s directories", humanize.IBytes(uint64(u.Bytes)),
-		humanize.Comma(u.Bytes), humanize.Comma(u.Files), humanize.Comma(u.Directories))
-}
 
 // duLine is one line of du.
 type duLine struct {
 	cli.PathField
-	usageLine
+	inspect.UsageLine
 	Deleted int64 `json:"deleted_bytes"` // also replaced and unfinished
 }
 
 func fileUsage(p string, size int64) duLine {
-	return duLine{PathField: cli.FieldOf(p), usageLine: usageLine{Bytes: size, Files: 1}}
+	return duLine{PathField: cli.FieldOf(p), UsageLine: inspect.UsageLine{Bytes: size, Files: 1}}
 }
 
 func dirUsage(p string, u mountctl.Usage) duLine {
-	return duLine{cli.FieldOf(p), usageLine{u.Bytes, u.Files, u.Directories}, u.Retained}
+	used := inspect.UsageLine{Bytes: u.Bytes, Files: u.Files, Directories: u.Directories}
+	return duLine{cli.FieldOf(p), used, u.Retained}
 }
 
 func duCommand(o *cli.Options) *cobra.Command {

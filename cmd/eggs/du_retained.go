@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/space"
 )
@@ -25,16 +26,16 @@ type retainedLine struct {
 	Stranded      *space.Tally `json:"stranded,omitempty"`
 }
 
-func printRetained(ctx context.Context, o *cli.Options, counter *space.Counter, targets []purgeTarget) error {
+func printRetained(ctx context.Context, o *cli.Options, counter *space.Counter, targets []inspect.PurgeTarget) error {
 	var lines []retainedLine
 	var uncounted string
 	for _, t := range targets {
-		r, err := countSpace(ctx, o, counter, t)
+		r, err := inspect.CountSpace(ctx, o, counter, t)
 		if err != nil {
 			return err
 		}
 		for _, d := range r.Directories {
-			l := retainedLine{PathField: t.pathOf(d), Tally: d.Current, Deleted: d.Deleted, InSnapshots: d.Retained}
+			l := retainedLine{PathField: t.PathOf(d), Tally: d.Current, Deleted: d.Deleted, InSnapshots: d.Retained}
 			lines = append(lines, l)
 		}
 		total := &lines[len(lines)-1]
@@ -48,7 +49,7 @@ func printRetained(ctx context.Context, o *cli.Options, counter *space.Counter, 
 		case errors.Is(err, eggs.Version):
 			uncounted = "collected files that share blocks are not counted until all nodes are upgraded"
 		case err != nil:
-			return cli.ErrorAt(t.path, err)
+			return cli.ErrorAt(t.Path, err)
 		}
 	}
 	if o.JSON() {
@@ -56,7 +57,8 @@ func printRetained(ctx context.Context, o *cli.Options, counter *space.Counter, 
 	}
 	w := cli.NewTable(cli.Stdout, "CURRENT\tDELETED\tIN SNAPSHOTS\tPATH")
 	for _, l := range lines {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", tallySize(l.Tally), tallySize(l.Deleted), tallySize(l.InSnapshots),
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", inspect.TallySize(l.Tally), inspect.TallySize(l.Deleted),
+			inspect.TallySize(l.InSnapshots),
 			cli.Printed(l.Path))
 	}
 	err := w.Flush()
@@ -75,7 +77,7 @@ func (l *retainedLine) addNameless(ctx context.Context, c *client.Client) (err e
 		return nil
 	}
 	if l.Path != "/" {
-		l.Stranded, err = strandedAt(ctx, c, l.Path)
+		l.Stranded, err = inspect.StrandedAt(ctx, c, l.Path)
 		return err
 	}
 	var transient space.Tally
@@ -96,17 +98,17 @@ func (l *retainedLine) printNotes() {
 	has := func(t *space.Tally) bool { return t != nil && t.Bytes > 0 }
 	if has(l.LinkedOutside) {
 		fmt.Fprintf(cli.Stdout, "%s of old versions in %s stay for hard links elsewhere or in snapshots\n",
-			tallySize(*l.LinkedOutside), cli.Quoted(l.Path))
+			inspect.TallySize(*l.LinkedOutside), cli.Quoted(l.Path))
 	}
 	if has(l.Transient) {
 		fmt.Fprintf(cli.Stdout, "being written or erased: %s; see 'eggs transient-files'\n",
-			tallyText(*l.Transient, "file"))
+			inspect.TallyText(*l.Transient, "file"))
 	}
 	if has(l.Nameless) {
 		fmt.Fprintf(cli.Stdout, "kept because the files above share their blocks: %s\n",
-			tallyText(*l.Nameless, "collected file"))
+			inspect.TallyText(*l.Nameless, "collected file"))
 	}
 	if has(l.Stranded) {
-		fmt.Fprintln(cli.Stdout, strandedText(l.Path, *l.Stranded))
+		fmt.Fprintln(cli.Stdout, inspect.StrandedText(l.Path, *l.Stranded))
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -15,8 +14,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
-	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/space"
 	"eggsfs/internal/settings/unitflag"
 )
@@ -63,14 +62,14 @@ func (d *duWalk) check(cmd *cobra.Command) error {
 }
 
 func (d *duWalk) run(ctx context.Context, o *cli.Options, c *client.Client, paths []string, depth int) error {
-	targets := make([]purgeTarget, len(paths))
+	targets := make([]inspect.PurgeTarget, len(paths))
 	for i, p := range paths {
 		var err error
 		if !d.retained { // otherwise it may have been removed
 			_, _, err = cli.WalkTo(ctx, c, p)
 		}
 		if err == nil {
-			targets[i], err = purgeTargetOf(ctx, c, p)
+			targets[i], err = inspect.PurgeTargetOf(ctx, c, p)
 		}
 		if err != nil {
 			return err
@@ -94,28 +93,6 @@ func (d *duWalk) run(ctx context.Context, o *cli.Options, c *client.Client, path
 	return printUnread(ctx, o, counter, targets)
 }
 
-// countSpace sums some targets together, and shows its progress.
-func countSpace(ctx context.Context, o *cli.Options, c *space.Counter, targets ...purgeTarget) (*space.Report, error) {
-	defer cli.LogProgress(ctx, o, func(time.Duration) string {
-		return humanize.Comma(c.Examined()) + " entries examined"
-	})()
-	var names []space.Target
-	var paths []string
-	for _, t := range targets {
-		names = append(names, space.Target{Dir: t.dir, Name: t.name})
-		paths = append(paths, t.path)
-	}
-	r, err := c.Count(ctx, names...)
-	return r, cli.ErrorAt(strings.Join(paths, ", "), err)
-}
-
-func tallySize(t space.Tally) string { return humanize.IBytes(uint64(t.Bytes)) }
-
-// tallyText is like "3.0 MiB in 2 files".
-func tallyText(t space.Tally, noun string) string {
-	return tallySize(t) + " in " + display.Count(t.Files, noun)
-}
-
 // unreadLine is a line of `eggs du --unread`.
 type unreadLine struct {
 	cli.PathField
@@ -123,15 +100,15 @@ type unreadLine struct {
 	Unread space.Tally `json:"unread"`
 }
 
-func printUnread(ctx context.Context, o *cli.Options, counter *space.Counter, targets []purgeTarget) error {
+func printUnread(ctx context.Context, o *cli.Options, counter *space.Counter, targets []inspect.PurgeTarget) error {
 	var lines []unreadLine
 	for _, t := range targets {
-		r, err := countSpace(ctx, o, counter, t)
+		r, err := inspect.CountSpace(ctx, o, counter, t)
 		if err != nil {
 			return err
 		}
 		for _, d := range r.Directories {
-			lines = append(lines, unreadLine{t.pathOf(d), d.Current, d.Unread})
+			lines = append(lines, unreadLine{t.PathOf(d), d.Current, d.Unread})
 		}
 	}
 	if o.JSON() {
@@ -139,7 +116,7 @@ func printUnread(ctx context.Context, o *cli.Options, counter *space.Counter, ta
 	}
 	w := cli.NewTable(cli.Stdout, "SIZE\tUNREAD\tPATH")
 	for _, l := range lines {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", tallySize(l.Tally), tallySize(l.Unread), cli.Printed(l.Path))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", inspect.TallySize(l.Tally), inspect.TallySize(l.Unread), cli.Printed(l.Path))
 	}
 	return w.Flush()
 }
@@ -153,8 +130,8 @@ type ownerLine struct {
 }
 
 // printOwners begins with the largest.
-func printOwners(ctx context.Context, o *cli.Options, counter *space.Counter, targets []purgeTarget) error {
-	r, err := countSpace(ctx, o, counter, targets...)
+func printOwners(ctx context.Context, o *cli.Options, counter *space.Counter, targets []inspect.PurgeTarget) error {
+	r, err := inspect.CountSpace(ctx, o, counter, targets...)
 	if err != nil {
 		return err
 	}
@@ -174,9 +151,9 @@ func printOwners(ctx context.Context, o *cli.Options, counter *space.Counter, ta
 	}
 	w := cli.NewTable(cli.Stdout, header)
 	for _, l := range lines {
-		sizes, owner := tallySize(l.Tally), fmt.Sprint(l.UID)
+		sizes, owner := inspect.TallySize(l.Tally), fmt.Sprint(l.UID)
 		if l.Unread != nil {
-			sizes += "\t" + tallySize(*l.Unread)
+			sizes += "\t" + inspect.TallySize(*l.Unread)
 		}
 		if l.User != "" {
 			owner += " (" + cli.Quoted(l.User) + ")"
@@ -184,9 +161,4 @@ func printOwners(ctx context.Context, o *cli.Options, counter *space.Counter, ta
 		fmt.Fprintf(w, "%s\t%s\t%s\n", sizes, humanize.Comma(l.Files), owner)
 	}
 	return w.Flush()
-}
-
-// cli.PathOf returns the path of a directory in the target's report.
-func (t purgeTarget) pathOf(d space.Directory) cli.PathField {
-	return cli.FieldOf(cmp.Or(strings.TrimSuffix(t.path, "/")+d.Path, "/"))
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"math"
 	"slices"
@@ -14,9 +13,9 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/model/actor"
 )
@@ -43,7 +42,9 @@ that is confined to a volume is refused.
 			return nil
 		},
 		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
-			status := func(ctx context.Context) (*client.ClusterStatus, error) { return statusWithAdminEvents(ctx, c) }
+			status := func(ctx context.Context) (*client.ClusterStatus, error) {
+				return inspect.StatusWithAdminEvents(ctx, c)
+			}
 			return watchEvents(ctx, o, status, last, follow)
 		}),
 	}
@@ -88,8 +89,8 @@ type eventItem struct {
 	Text        string `json:"text"`
 	Nanoseconds int64  `json:"time_ns"`
 
-	Actor *actorItem `json:"actor,omitempty"`
-	by    string     // follows the text
+	Actor *inspect.ActorItem `json:"actor,omitempty"`
+	by    string             // follows the text
 }
 
 // eventSource is a list of events. Lists are read at different moments, and have the times of different clocks.
@@ -111,7 +112,7 @@ func eventsOf(st *client.ClusterStatus, newest map[eventSource]int64) []eventIte
 			newest[source] = max(newest[source], e.Time)
 			item := eventItem{
 				Time: eggs.Time(e.Time).Std().Format(time.RFC3339), Node: eggs.NodeID(n.Id).String(),
-				Level: e.Level, Text: e.Text, Nanoseconds: e.Time, Actor: actorItemOf(e.Actor, e.KeyName),
+				Level: e.Level, Text: e.Text, Nanoseconds: e.Time, Actor: inspect.ActorItemOf(e.Actor, e.KeyName),
 			}
 			if e.Actor != nil {
 				item.by = " (" + actor.FromWire(e.Actor).Describe(e.KeyName) + ")"
@@ -137,21 +138,4 @@ func showEvents(o *cli.Options, all []eventItem, follow bool) error {
 		fmt.Fprintf(cli.Stdout, "%s  %s  %-5s  %s\n", e.Time, e.Node[:8], e.Level, display.Line(e.Text+e.by))
 	}
 	return cli.Stdout.Err
-}
-
-// printEvents shows the last few events of all nodes, oldest first.
-func printEvents(out io.Writer, st *client.ClusterStatus) error {
-	const last = 8 // events: what fits under the table on a small terminal
-	events, hosts := display.FoldDisks(health.Events(st.Nodes)), display.Hosts(st.Hosts())
-	if len(events) == 0 {
-		return nil
-	}
-	fmt.Fprintln(out, "\nrecent events")
-	for _, e := range events[max(0, len(events)-last):] {
-		at, text := e.Time.Std().Local().Format(time.TimeOnly), display.Line(hosts.Annotate(e.Text))
-		if _, err := fmt.Fprintf(out, "  %s  %.8s  %s\n", at, e.Node, text); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -2,17 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
-	"eggsfs/eggs"
-	"eggsfs/wire"
+	"eggsfs/cmd/eggs/internal/inspect"
 )
 
 type evictReport struct {
@@ -38,9 +33,9 @@ The client stays connected and may lock again: to shut it out, revoke its key.
 		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, words []string) error {
 			all, err := c.Registrations(ctx, 0, 0)
 			if err != nil {
-				return explainLocalLocks(err)
+				return inspect.ExplainLocalLocks(err)
 			}
-			id, err := registeredClient(all, words[0])
+			id, err := inspect.RegisteredClient(all, words[0])
 			if err != nil {
 				return err
 			}
@@ -55,25 +50,4 @@ The client stays connected and may lock again: to shut it out, revoke its key.
 			return nil
 		}),
 	}
-}
-
-// registeredClient returns the one client whose id begins with prefix.
-func registeredClient(all []*wire.Registration, prefix string) (client.ClientID, error) {
-	if prefix == "" {
-		return 0, cli.Usage(errors.New(`an empty client id: "eggs locks" lists the ids`))
-	}
-	var found []client.ClientID
-	for _, x := range all {
-		id := client.ClientID(x.GetId().GetClient())
-		if strings.HasPrefix(id.String(), strings.ToLower(prefix)) && !slices.Contains(found, id) {
-			found = append(found, id)
-		}
-	}
-	switch len(found) {
-	case 0:
-		return 0, fmt.Errorf(`client %s: %w, or holds nothing: see "eggs locks"`, cli.Quoted(prefix), eggs.NotExist)
-	case 1:
-		return found[0], nil
-	}
-	return 0, cli.Usage(fmt.Errorf("client %s is ambiguous: it may be any of %v", cli.Quoted(prefix), found))
 }

@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
@@ -297,7 +298,7 @@ func printExplainedLines(all []*explained) error {
 		}
 		fmt.Fprintf(cli.Stdout, "%s: %s\n", cli.Quoted(x.Path), x.verdict())
 	}
-	fmt.Fprintln(cli.Stdout, classCounts(sum))
+	fmt.Fprintln(cli.Stdout, inspect.ClassCounts(sum))
 	fmt.Fprintf(cli.Stdout, "%s, %d of them with full redundancy\n", display.Count(len(all), "file"), full)
 	return nil
 }

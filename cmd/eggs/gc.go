@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/gc"
@@ -109,7 +110,7 @@ func collect(ctx context.Context, c *client.Client, g *gc.Collector, a []string,
 			if err := c.Discard(ctx, eggs.InodeID(n)); err != nil {
 				return gc.Report{}, err
 			}
-			noticeGC(ctx, c, "--now", []string{"--transient", transient})
+			inspect.NoticeGC(ctx, c, "--now", []string{"--transient", transient})
 		}
 		return g.CollectTransient(ctx, eggs.InodeID(n))
 	case len(a) == 1:
@@ -126,25 +127,19 @@ func collect(ctx context.Context, c *client.Client, g *gc.Collector, a []string,
 	return g.CollectAll(ctx)
 }
 
-// purgeTarget is a name whose old versions are to be freed. Without a directory it stands for the whole tree.
-type purgeTarget struct {
-	path, name string
-	dir        eggs.InodeID
-}
-
 func collectNow(ctx context.Context, o *cli.Options, c *client.Client, g *gc.Collector, paths []string, yes bool) (
 	sum gc.Report, err error,
 ) {
-	var names []purgeTarget
+	var names []inspect.PurgeTarget
 	for _, p := range paths {
-		n, err := purgeTargetOf(ctx, c, p)
+		n, err := inspect.PurgeTargetOf(ctx, c, p)
 		if err != nil {
 			return sum, err
 		}
 		names = append(names, n)
 	}
 	defer sayStranded(ctx, o, c, names)
-	loss, err := countSpace(ctx, o, &space.Counter{Client: c, Past: true}, names...)
+	loss, err := inspect.CountSpace(ctx, o, &space.Counter{Client: c, Past: true}, names...)
 	if err != nil || !announcePurge(o, loss) {
 		return sum, err
 	}
@@ -153,34 +148,17 @@ func collectNow(ctx context.Context, o *cli.Options, c *client.Client, g *gc.Col
 			return sum, err
 		}
 	}
-	noticeGC(ctx, c, "--now", paths)
+	inspect.NoticeGC(ctx, c, "--now", paths)
 	purge := g.NewPurge()
 	defer purge.Close()
 	for _, n := range names {
-		r, failed := purge.Collect(ctx, n.dir, n.name)
+		r, failed := purge.Collect(ctx, n.Dir, n.Name)
 		sum.Add(r)
-		if err = cmp.Or(err, cli.ErrorAt(n.path, failed)); failed != nil && r.Left == 0 && !r.Retained && !r.Locked {
+		if err = cmp.Or(err, cli.ErrorAt(n.Path, failed)); failed != nil && r.Left == 0 && !r.Retained && !r.Locked {
 			break // what has to stay at one path does not keep the others from being freed
 		}
 	}
 	return sum, err
-}
-
-// purgeTargetOf finds a name that exists or existed.
-func purgeTargetOf(ctx context.Context, c *client.Client, p string) (purgeTarget, error) {
-	at, err := fspath.Clean(p)
-	if err != nil || at == "/" {
-		return purgeTarget{path: "/"}, err
-	}
-	dir, name, err := c.NameOf(ctx, at)
-	if err != nil {
-		return purgeTarget{}, cli.ErrorAt(at, err)
-	}
-	versions, err := c.Versions(ctx, dir, name)
-	if err == nil && len(versions) == 0 {
-		err = eggs.NotExist
-	}
-	return purgeTarget{at, name, dir}, cli.ErrorAt(at, err)
 }
 
 // confirm asks the user at the terminal, and fails unless the answer is yes.

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/space"
 )
@@ -17,7 +18,7 @@ func announcePurge(o *cli.Options, r *space.Report) (found bool) {
 			display.Count(r.LinkedOutside.Files, "file"))
 	}
 	if r.Retained.Files > 0 {
-		o.Say("named snapshots or object locks keep %s", tallyText(r.Retained, "file"))
+		o.Say("named snapshots or object locks keep %s", inspect.TallyText(r.Retained, "file"))
 	}
 	if r.Deleted.Files+r.DeletedDirs+r.Retained.Files+r.RetainedDirs == 0 {
 		if r.LinkedOutside.Files == 0 {
@@ -25,7 +26,8 @@ func announcePurge(o *cli.Options, r *space.Report) (found bool) {
 		}
 		return false
 	}
-	loss := fmt.Sprintf("%s, %s", display.Count(r.Deleted.Files, "deleted or replaced file"), tallySize(r.Deleted))
+	loss := fmt.Sprintf("%s, %s", display.Count(r.Deleted.Files, "deleted or replaced file"),
+		inspect.TallySize(r.Deleted))
 	if r.DeletedDirs > 0 {
 		loss += " and " + display.Count(r.DeletedDirs, "directory")
 	}
@@ -39,13 +41,13 @@ func announcePurge(o *cli.Options, r *space.Report) (found bool) {
 
 // sayStranded names what the volumes among some targets still store for copies elsewhere. That is only advice, so it
 // ignores errors.
-func sayStranded(ctx context.Context, o *cli.Options, c *client.Client, targets []purgeTarget) {
+func sayStranded(ctx context.Context, o *cli.Options, c *client.Client, targets []inspect.PurgeTarget) {
 	if o.Quiet || o.JSON() {
 		return
 	}
 	for _, t := range targets {
-		if stranded, _ := strandedAt(ctx, c, t.path); stranded != nil && stranded.Files > 0 {
-			o.Say("%s", strandedText(t.path, *stranded))
+		if stranded, _ := inspect.StrandedAt(ctx, c, t.Path); stranded != nil && stranded.Files > 0 {
+			o.Say("%s", inspect.StrandedText(t.Path, *stranded))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
@@ -54,7 +55,7 @@ func finishRestore(ctx context.Context, o *cli.Options, c *client.Client) error 
 // discardLost frees the old versions whose content is lost, and names each. Kind Busy while their blocks may yet be
 // found.
 func discardLost(ctx context.Context, o *cli.Options, c *client.Client) (r gc.Report, err error) {
-	if err := checkSearchEnded(ctx, c, "eggs.gc"); err != nil {
+	if err := inspect.CheckSearchEnded(ctx, c, "eggs.gc"); err != nil {
 		return r, err
 	}
 	facts, err := clusterfacts.Fetch(ctx, c)
@@ -73,7 +74,7 @@ func discardLost(ctx context.Context, o *cli.Options, c *client.Client) (r gc.Re
 	if notFinal != nil {
 		return r, notFinal
 	}
-	noticeGC(ctx, c, "--lost", nil)
+	inspect.NoticeGC(ctx, c, "--lost", nil)
 	var dir eggs.InodeID
 	var dirPath string
 	r, err = gc.NewCollector(gc.Config{Client: c}).DiscardLost(ctx, gc.Discard{

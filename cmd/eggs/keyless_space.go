@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/undelete"
@@ -80,8 +80,8 @@ func dfOnMount(_ context.Context, o *cli.Options, paths []string) error {
 			return err
 		}
 		r.Disks = policy.Disks
-		line := dfLineOf(p, used, policy.Space, quotasOnMount(p, policy.Quotas))
-		if line.Budgets, err = budgetsOnMount(p); err != nil {
+		line := dfLineOf(p, used, policy.Space, inspect.QuotasOnMount(p, policy.Quotas))
+		if line.Budgets, err = inspect.BudgetsOnMount(p); err != nil {
 			return err
 		}
 		r.Paths = append(r.Paths, line)
@@ -89,25 +89,16 @@ func dfOnMount(_ context.Context, o *cli.Options, paths []string) error {
 	return printSpace(o, r)
 }
 
-func quotasOnMount(dir string, quotas []client.Quota) []quotaLine {
-	return quotaLines(quotas, localPathsAbove(dir))
-}
-
-// localPathsAbove is pathsAbove for a path on a mount.
-func localPathsAbove(dir string) func(eggs.InodeID) string {
-	return func(id eggs.InodeID) string { return keyless.FindAbove(dir, id) }
-}
-
 func policyOnMount(_ context.Context, o *cli.Options, a []string) error {
 	p, err := keyless.Policy(a[0])
 	if err != nil {
 		return err
 	}
-	budgets, err := budgetsOnMount(a[0])
+	budgets, err := inspect.BudgetsOnMount(a[0])
 	if err != nil {
 		return err
 	}
-	return showPolicies(o, p.Tags, nil, quotasOnMount(a[0], p.Quotas), budgets)
+	return showPolicies(o, p.Tags, nil, inspect.QuotasOnMount(a[0], p.Quotas), budgets)
 }
 
 func setPolicyOnMount(o *cli.Options, cmd *cobra.Command, a []string) error {

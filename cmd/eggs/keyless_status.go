@@ -9,13 +9,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/cmd/eggs/internal/mountpath"
 	"eggsfs/eggs"
@@ -25,28 +25,13 @@ import (
 
 // mountsReport is the status without a key. It has the fields of statusReport that a mount can tell.
 type mountsReport struct {
-	Health   string          `json:"health"` // available or unavailable
-	Problems []statusProblem `json:"problems"`
-	Mounts   []cli.PathField `json:"mounts"`
-	Refused  []refusalItem   `json:"refused"`
-	Lost     []lossItem      `json:"lost"`
-	Notes    []string        `json:"notes"`
-	Budgets  []budgetLine    `json:"budgets"` // of the home and the working directory
-}
-
-// refusalItem is one of the user's calls that a mount has refused.
-type refusalItem struct {
-	cli.PathField
-	Time   time.Time       `json:"time"`
-	Count  int             `json:"count"`
-	Call   string          `json:"call"`
-	Reason mountctl.Reason `json:"reason"`
-	Cause  string          `json:"cause"`
-	Remedy string          `json:"remedy"`
-}
-
-func refusalItemOf(r mountctl.Refusal, remedy string) refusalItem {
-	return refusalItem{cli.FieldOf(string(r.Path)), r.Time.UTC(), r.Count, r.Call, r.Reason, r.Cause, remedy}
+	Health   string                `json:"health"` // available or unavailable
+	Problems []statusProblem       `json:"problems"`
+	Mounts   []cli.PathField       `json:"mounts"`
+	Refused  []inspect.RefusalItem `json:"refused"`
+	Lost     []inspect.LossItem    `json:"lost"`
+	Notes    []string              `json:"notes"`
+	Budgets  []inspect.BudgetLine  `json:"budgets"` // of the home and the working directory
 }
 
 func statusOfMounts(o *cli.Options, cmd *cobra.Command) error {
@@ -58,8 +43,11 @@ func statusOfMounts(o *cli.Options, cmd *cobra.Command) error {
 	if !slices.ContainsFunc(mounts, func(m keyless.Mount) bool { return m.Err != keyless.ErrOldMount }) {
 		return keyless.Fail("read the state of", mounts[0].Path, keyless.ErrOldMount)
 	}
-	r := mountsReport{Health: "available", Problems: []statusProblem{}, Refused: []refusalItem{}, Notes: []string{}}
-	r.Lost = append([]lossItem{}, lossesOf(false, mounts...)...)
+	r := mountsReport{
+		Health: "available", Problems: []statusProblem{}, Refused: []inspect.RefusalItem{},
+		Notes: []string{},
+	}
+	r.Lost = append([]inspect.LossItem{}, inspect.LossesOf(false, mounts...)...)
 	for _, m := range mounts {
 		r.add(cmd.Context(), m)
 	}
@@ -80,7 +68,7 @@ func (r *mountsReport) add(ctx context.Context, m keyless.Mount) {
 	}
 	for _, x := range m.Refused {
 		if !x.IsLoss() {
-			r.Refused = append(r.Refused, refusalItemOf(x, remedyOf(x)))
+			r.Refused = append(r.Refused, inspect.RefusalItemOf(x, remedyOf(x)))
 		}
 	}
 	if p.Unavailable {
@@ -100,7 +88,7 @@ func (r *mountsReport) add(ctx context.Context, m keyless.Mount) {
 
 // addBudgets adds those of the user's home and working directory, if they are on mounts that answer.
 func (r *mountsReport) addBudgets(table mountpath.Table) {
-	r.Budgets = []budgetLine{}
+	r.Budgets = []inspect.BudgetLine{}
 	for _, dir := range []string{os.Getenv("HOME"), "."} {
 		at, mounted := table.Locate(dir)
 		isSilent := func(p statusProblem) bool { return p.Unavailable && p.Subject == at.Mountpoint }
@@ -108,9 +96,11 @@ func (r *mountsReport) addBudgets(table mountpath.Table) {
 			continue
 		}
 		// The directory may be unreadable or in a snapshot, which is no problem of the mount.
-		budgets, _ := keyless.Within(cli.HomeTime, func() ([]budgetLine, error) { return budgetsOnMount(dir) })
+		budgets, _ := keyless.Within(cli.HomeTime, func() ([]inspect.BudgetLine, error) {
+			return inspect.BudgetsOnMount(dir)
+		})
 		for _, b := range budgets {
-			if !slices.ContainsFunc(r.Budgets, func(x budgetLine) bool { return x.Path == b.Path }) {
+			if !slices.ContainsFunc(r.Budgets, func(x inspect.BudgetLine) bool { return x.Path == b.Path }) {
 				r.Budgets = append(r.Budgets, b)
 			}
 		}
@@ -186,7 +176,7 @@ func (r *mountsReport) print() {
 	}
 	if len(r.Lost) > 0 {
 		fmt.Fprintln(cli.Stdout)
-		printLossItems(cli.Stdout, r.Lost)
+		inspect.PrintLossItems(cli.Stdout, r.Lost)
 	} else if len(r.Refused) == 0 {
 		fmt.Fprintln(cli.Stdout, "\nno refused call of yours is recorded on this machine")
 	}
@@ -200,7 +190,7 @@ func (r *mountsReport) print() {
 			fmt.Fprintf(cli.Stdout, "  %s\n", x.Remedy)
 		}
 	}
-	if notes := slices.Concat(r.Notes, budgetNotes(r.Budgets)); len(notes) > 0 {
+	if notes := slices.Concat(r.Notes, inspect.BudgetNotes(r.Budgets)); len(notes) > 0 {
 		fmt.Fprintf(cli.Stdout, "\n%s\n", strings.Join(notes, "\n"))
 	}
 }
@@ -218,7 +208,7 @@ func explainQuotas(ctx context.Context, refused []mountctl.Refusal) (notes []str
 			dir = filepath.Dir(dir)
 			policy, err = keyless.Policy(dir)
 		}
-		for i, line := range quotasOnMount(dir, policy.Quotas) {
+		for i, line := range inspect.QuotasOnMount(dir, policy.Quotas) {
 			if q := policy.Quotas[i]; !seen[q.Dir] {
 				seen[q.Dir] = true
 				notes = append(notes, "quota: "+line.String())

@@ -17,6 +17,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
@@ -78,7 +79,7 @@ Locks that are local to a mount are not listed.
 			}
 			r, err := locksReportOf(ctx, c, below, anchor)
 			if err != nil {
-				return explainLocalLocks(err)
+				return inspect.ExplainLocalLocks(err)
 			}
 			if o.JSON() {
 				return cli.PrintJSON(r)
@@ -231,7 +232,8 @@ func (r locksReport) printTable(out io.Writer) error {
 			user = fmt.Sprint(*x.LockerUID)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%ds\t%s\n", display.Cell(x.Path), x.Kind,
-			cmp.Or(x.Mode, "-"), bytes, user, pid, x.Client, display.Cell(x.Host), processCell(x.Program, x.PID),
+			cmp.Or(x.Mode, "-"), bytes, user, pid, x.Client, display.Cell(x.Host),
+			inspect.ProcessCell(x.Program, x.PID),
 			x.SilentSeconds, display.Cell(x.MountPoint))
 	}
 	return w.Flush()

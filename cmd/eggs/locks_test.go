@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/clitest"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -87,7 +88,7 @@ func TestLocksTable(t *testing.T) {
 		t.Errorf("locks printed\n%s", &out)
 	}
 	other := &wire.Registration{Id: &wire.RegistrationId{Client: 0xac}}
-	if _, err := registeredClient([]*wire.Registration{x, x, other}, "00"); cli.ExitCode(err) != cli.ExitUsage {
+	if _, err := inspect.RegisteredClient([]*wire.Registration{x, x, other}, "00"); cli.ExitCode(err) != cli.ExitUsage {
 		t.Errorf("an ambiguous id: %v", err)
 	}
 }

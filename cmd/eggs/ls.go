@@ -16,6 +16,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/spill"
 )
@@ -47,8 +48,8 @@ type item struct {
 	special uint32 // eggs.Special.Type
 
 	// Of a directory, and only in the output of stat.
-	Usage  *usageLine  `json:"usage,omitempty"`
-	Quotas []quotaLine `json:"quotas,omitempty"`
+	Usage  *inspect.UsageLine  `json:"usage,omitempty"`
+	Quotas []inspect.QuotaLine `json:"quotas,omitempty"`
 }
 
 func itemOf(name string, a client.Attr) item {

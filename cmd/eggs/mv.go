@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 )
 
@@ -66,16 +67,17 @@ func moveLosses(ctx context.Context, c *client.Client, from, to string) ([]strin
 	if err != nil {
 		return nil, err
 	}
-	oldBudgets, err := budgetsOf(ctx, c, from, dir.ID)
+	oldBudgets, err := inspect.BudgetsOf(ctx, c, from, dir.ID)
 	if err != nil {
 		return nil, err
 	}
-	newBudgets, err := budgetsOf(ctx, c, path.Dir("/"+name), parent.ID)
+	newBudgets, err := inspect.BudgetsOf(ctx, c, path.Dir("/"+name), parent.ID)
 	if err != nil {
 		return nil, err
 	}
-	losses := budgetLosses(from, smallestBudget(oldBudgets), smallestBudget(newBudgets), dir.Retained)
-	return append(policyLosses(from, was, dir.Policies.Over(inherited)), losses...), nil
+	losses := inspect.BudgetLosses(from, inspect.SmallestBudget(oldBudgets), inspect.SmallestBudget(newBudgets),
+		dir.Retained)
+	return append(inspect.PolicyLosses(from, was, dir.Policies.Over(inherited)), losses...), nil
 }
 
 func move(fsys *eggsfs.FS, from, to string, noReplace bool) error {

@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/repair"
@@ -40,11 +41,11 @@ func policyGetCommand(o *cli.Options) *cobra.Command {
 			if dir.ID.IsAnchor() { // its quotas and budgets are above several paths
 				return showPolicies(o, p, nil, nil, nil)
 			}
-			quotas, err := quotasOf(ctx, c, a[0], dir.ID)
+			quotas, err := inspect.QuotasOf(ctx, c, a[0], dir.ID)
 			if err != nil {
 				return err
 			}
-			budgets, err := budgetsOf(ctx, c, a[0], dir.ID)
+			budgets, err := inspect.BudgetsOf(ctx, c, a[0], dir.ID)
 			if err != nil {
 				return err
 			}
@@ -54,7 +55,9 @@ func policyGetCommand(o *cli.Options) *cobra.Command {
 }
 
 // showPolicies prints the effective policies, and of the directory's own tags the one that is not inherited.
-func showPolicies(o *cli.Options, p eggs.Policies, own *wire.Policies, quotas []quotaLine, budgets []budgetLine) error {
+func showPolicies(
+	o *cli.Options, p eggs.Policies, own *wire.Policies, quotas []inspect.QuotaLine, budgets []inspect.BudgetLine,
+) error {
 	shards := ""
 	if own.GetShards().GetPerSubdirectory() {
 		shards = policytags.PerSubdirectory
@@ -62,9 +65,9 @@ func showPolicies(o *cli.Options, p eggs.Policies, own *wire.Policies, quotas []
 	if o.JSON() {
 		return cli.PrintJSON(struct {
 			eggs.Policies
-			Quotas  []quotaLine
-			Budgets []budgetLine `json:",omitempty"`
-			Shards  string       `json:",omitempty"`
+			Quotas  []inspect.QuotaLine
+			Budgets []inspect.BudgetLine `json:",omitempty"`
+			Shards  string               `json:",omitempty"`
 		}{p, quotas, budgets, shards})
 	}
 	return printPolicies(p, shards, quotas, budgets)
@@ -187,17 +190,17 @@ func setPolicy(
 		return err
 	}
 	budget, oldBudget := int64(tags.GetHistory().GetMaxBytes()), int64(dir.Policies.GetHistory().GetMaxBytes())
-	losses := policyLosses(p, was, is)
+	losses := inspect.PolicyLosses(p, was, is)
 	if budget != 0 && !hasNoVersions(ctx, c, dir) {
-		losses = append(losses, budgetLosses(p, oldBudget, budget, dir.Retained)...)
+		losses = append(losses, inspect.BudgetLosses(p, oldBudget, budget, dir.Retained)...)
 	}
 	err = o.Unprotect(ctx, losses, func() error { return c.SetPolicy(ctx, dir.ID, tags, clear) })
 	if err == nil {
 		warnOfExcess(o, p, dir, tags)
 	}
 	setsRetention := changedTags(tags, clear)&client.TagSnapshot != 0
-	if err == nil && setsRetention && retentionLosses(p, was.Snapshot, is.Snapshot) == nil {
-		o.Say("%s", retentionChange(p, was.Snapshot, is.Snapshot))
+	if err == nil && setsRetention && inspect.RetentionLosses(p, was.Snapshot, is.Snapshot) == nil {
+		o.Say("%s", inspect.RetentionChange(p, was.Snapshot, is.Snapshot))
 	}
 	if err == nil && setsRetention && !dir.ID.IsAnchor() { // an anchor's budgets are above several paths
 		warnOfBudgets(ctx, o, c, p, dir.ID, is.Snapshot)
@@ -217,8 +220,8 @@ func warnOfExcess(o *cli.Options, p string, dir *client.Attr, tags *wire.Policie
 			cli.Quoted(p), humanize.IBytes(uint64(limit)), humanize.IBytes(uint64(stored)))
 	}
 	budget, was := int64(tags.GetHistory().GetMaxBytes()), int64(dir.Policies.GetHistory().GetMaxBytes())
-	if budget != 0 && dir.Retained > budget && !lowersBudget(was, budget) { // otherwise budgetLosses has said it
-		o.Warn("%s", budgetExcess(p, dir.Retained))
+	if budget != 0 && dir.Retained > budget && !inspect.LowersBudget(was, budget) { // else BudgetLosses said it
+		o.Warn("%s", inspect.BudgetExcess(p, dir.Retained))
 	}
 }
 
@@ -274,7 +277,7 @@ func lossWarning(p *wire.SpanPolicy, disks []*wire.RouteDisk) string {
 	return ""
 }
 
-func printPolicies(p eggs.Policies, shards string, quotas []quotaLine, budgets []budgetLine) error {
+func printPolicies(p eggs.Policies, shards string, quotas []inspect.QuotaLine, budgets []inspect.BudgetLine) error {
 	w := cli.NewTable(cli.Stdout, "")
 	if p.Snapshot == retention.UntilDeleted {
 		fmt.Fprintln(w, "snapshot\tkeep until an S3 client or a lifecycle rule deletes the version")
@@ -309,13 +312,4 @@ func printPolicies(p eggs.Policies, shards string, quotas []quotaLine, budgets [
 		fmt.Fprintf(w, "history\t%s\n", b)
 	}
 	return w.Flush()
-}
-
-// filesPolicyInWords names the tag files of a directory, and says how to allow changes.
-func filesPolicyInWords(p eggs.FilesPolicy, command, dir string) string {
-	if p.Changeable {
-		return "changeable"
-	}
-	return fmt.Sprintf("write-once; to allow appends and changes in place: %s policy set %s files=changeable",
-		command, display.ShellWord(dir))
 }

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/policytags"
 	"eggsfs/internal/model/retention"
@@ -30,7 +31,7 @@ func warnOfTimeLikeBudget(o *cli.Options, tags []string, policies *wire.Policies
 // be asked or has given --yes. It is for a budget that is probably a mistake.
 func checkErasingBudget(o *cli.Options, p string, dir *client.Attr, policies *wire.Policies) error {
 	budget, was := int64(policies.History.MaxBytes), int64(dir.Policies.GetHistory().GetMaxBytes())
-	erases := lowersBudget(was, budget) && dir.Retained > budget
+	erases := inspect.LowersBudget(was, budget) && dir.Retained > budget
 	if !erases || o.Yes || o.Asks() {
 		return nil
 	}
@@ -45,7 +46,7 @@ func warnOfBudgets(
 	if !retention.BudgetCanShorten(is) {
 		return
 	}
-	budgets, err := budgetsOf(ctx, c, p, dir)
+	budgets, err := inspect.BudgetsOf(ctx, c, p, dir)
 	if err != nil {
 		o.Warn("%s: the retention is set, but the budgets that can shorten it could not be read: %v", cli.Quoted(p),
 			err)

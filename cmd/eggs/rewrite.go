@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/repair"
@@ -170,7 +171,7 @@ func rewrite(
 // rewriteLosses describes the planned changes that take redundancy from spans.
 func rewriteLosses(planned repair.RewriteStats) (losses []string) {
 	for change, spans := range planned.Changes {
-		if isWeaker(change.From, change.To) {
+		if inspect.IsWeaker(change.From, change.To) {
 			losses = append(losses, fmt.Sprintf("less redundancy for %s, in data+parity blocks: %s, was %s",
 				display.Count(spans, "span"), change.To, change.From))
 		}

@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
@@ -99,7 +100,7 @@ remove only its own. On a terminal, an expiry of less than an hour needs a confi
 				return err
 			}
 			life := time.Duration(expire)
-			if err := o.ConfirmLosses(ctx, expiryLosses(a[0], a[1], life)...); err != nil {
+			if err := o.ConfirmLosses(ctx, inspect.ExpiryLosses(a[0], a[1], life)...); err != nil {
 				return err
 			}
 			s, err := c.MakeSnapshot(ctx, dir, a[1], client.SnapshotOptions{ExpireAfter: life})
@@ -202,7 +203,7 @@ A snapshot whose expiry has passed is removed as soon as its hold is released. O
 			var losses []string
 			if undo {
 				state = "not held"
-				losses = releaseLosses(a[0], s, time.Now())
+				losses = inspect.ReleaseLosses(a[0], s, time.Now())
 			}
 			hold := func() error { return cli.SnapshotError(a[0], a[1], c.HoldSnapshot(ctx, s, !undo)) }
 			if err := o.Unprotect(ctx, losses, hold); err != nil {

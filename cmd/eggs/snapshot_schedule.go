@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/problems"
 	"eggsfs/internal/model/retention"
@@ -100,7 +101,7 @@ without a schedule takes the path, 'eggs status' and 'eggs snapshot list' report
 				if err != nil {
 					return err
 				}
-				losses, err := scheduleLosses(ctx, c, a[0], dir, periods)
+				losses, err := inspect.ScheduleLosses(ctx, c, a[0], dir, periods)
 				if err != nil {
 					return cli.SnapshotError(a[0], "", err)
 				}

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 )
 
 func statCommand(o *cli.Options) *cobra.Command {
@@ -32,8 +33,10 @@ those. A named snapshot has the attributes of its instant, a past time the prese
 					i.Volume = a.Volume.String()
 				}
 				if a.ID.IsDir() && at == (cli.AtFlag{}) {
-					i.Usage = &usageLine{a.Usage.Bytes, a.Usage.Files, a.Usage.Directories}
-					if i.Quotas, err = quotasOf(ctx, c, p, a.ID); err != nil {
+					i.Usage = &inspect.UsageLine{
+						Bytes: a.Usage.Bytes, Files: a.Usage.Files, Directories: a.Usage.Directories,
+					}
+					if i.Quotas, err = inspect.QuotasOf(ctx, c, p, a.ID); err != nil {
 						return err
 					}
 				}

@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
@@ -74,7 +75,7 @@ func showStatus(ctx context.Context, o *cli.Options, c *client.Client, exit bool
 		err = cli.PrintJSON(statusJSON(st, paths))
 	} else {
 		err = printStatus(cli.Stdout, st, paths)
-		printOwnLosses(o, c)
+		inspect.PrintOwnLosses(o, c)
 	}
 	if err == nil && exit {
 		switch st.Health {
@@ -259,5 +260,5 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 	if err := printStatusMirrors(out, st, paths); err != nil {
 		return err
 	}
-	return printEvents(out, st)
+	return inspect.PrintEvents(out, st)
 }

@@ -3,16 +3,13 @@ package main
 import (
 	"fmt"
 	"io"
-	"strings"
-
-	"github.com/dustin/go-humanize"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/safety"
-	"eggsfs/wire"
 )
 
 // safetyReport is the safety of files in the JSON of status.
@@ -46,25 +43,13 @@ func safetyOf(st *client.ClusterStatus) *safetyReport {
 func printSafety(out io.Writer, st *client.ClusterStatus) {
 	switch r := safetyOf(st); {
 	case r == nil:
-		printUncountedFiles(out, st)
+		inspect.PrintUncountedFiles(out, st)
 	case r.Complete:
-		fmt.Fprintf(out, "files: %s\n", classCounts(st.Safety))
+		fmt.Fprintf(out, "files: %s\n", inspect.ClassCounts(st.Safety))
 	default:
-		fmt.Fprintf(out, "files, as far as they are counted: %s\n", classCounts(st.Safety))
+		fmt.Fprintf(out, "files, as far as they are counted: %s\n", inspect.ClassCounts(st.Safety))
 	}
 	for _, note := range st.Notes {
 		fmt.Fprintf(out, "note: %s\n", display.Line(note))
 	}
-}
-
-func classCounts(s *wire.Safety) string {
-	var all []string
-	for _, c := range safety.Shown {
-		text := "0"
-		if t := safety.Tally(s, c.Bit); t != nil {
-			text = fmt.Sprintf("%d (%s)", t.Files, humanize.IBytes(t.Bytes))
-		}
-		all = append(all, text+" "+c.Text)
-	}
-	return strings.Join(all, ", ")
 }

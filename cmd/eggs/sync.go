@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/cmd/eggs/internal/mountpath"
 	"eggsfs/internal/client/backlog"
@@ -63,7 +64,7 @@ func syncMount(o *cli.Options, path string) error {
 	if err = d.Sync(); err != nil && !errors.Is(err, unix.EIO) {
 		return err
 	}
-	printLossItems(display.Stderr, unsyncedLosses(o, d)) // first, since the ioctl marks them as synced
+	inspect.PrintLossItems(display.Stderr, unsyncedLosses(o, d)) // first, since the ioctl marks them as synced
 	answer := unix.IoctlSetInt(int(d.Fd()), mountctl.Sync, 0)
 	if answer == nil || errors.Is(answer, unix.ENOTTY) { // an older mount knows only fsync(2)
 		return err
@@ -74,7 +75,7 @@ func syncMount(o *cli.Options, path string) error {
 }
 
 // unsyncedLosses returns the user's losses on the mount of d since her last sync.
-func unsyncedLosses(o *cli.Options, d *os.File) []lossItem {
+func unsyncedLosses(o *cli.Options, d *os.File) []inspect.LossItem {
 	points := keyless.PointsOf(mountpath.Read(cli.MountTable), int(d.Fd()))
 	for start := time.Now(); ; time.Sleep(savingPause) {
 		var unsynced []mountctl.Refusal
@@ -91,7 +92,7 @@ func unsyncedLosses(o *cli.Options, d *os.File) []lossItem {
 		}
 		saving := slices.ContainsFunc(unsynced, func(r mountctl.Refusal) bool { return r.Fate == backlog.Saving })
 		if !saving || time.Since(start) > savingTime {
-			return lossesOf(o.MissingKey() == nil, keyless.Mount{Refused: unsynced})
+			return inspect.LossesOf(o.MissingKey() == nil, keyless.Mount{Refused: unsynced})
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/cmd/eggs/internal/ranking"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
@@ -35,16 +36,16 @@ var loadColumns = map[ranking.By]string{
 }
 
 type loadReport struct {
-	Time       time.Time        `json:"time"`
-	By         ranking.By       `json:"by"`
-	Rows       []ranking.Row    `json:"rows"`
-	Unreported int              `json:"clients_without_reports"`
-	Unanswered []unansweredNode `json:"unanswered_nodes"` // also those that are too old to count
+	Time       time.Time                `json:"time"`
+	By         ranking.By               `json:"by"`
+	Rows       []ranking.Row            `json:"rows"`
+	Unreported int                      `json:"clients_without_reports"`
+	Unanswered []inspect.UnansweredNode `json:"unanswered_nodes"` // also those that are too old to count
 }
 
 type loadSample struct {
 	ranking.Sample
-	unanswered []unansweredNode
+	unanswered []inspect.UnansweredNode
 }
 
 // followLoad runs "eggs top --by".
@@ -81,12 +82,13 @@ func loadSampleOf(listed private.Connections) (loadSample, error) {
 			failures[id] = tooOld
 		}
 	}
-	s := loadSample{ranking.Sample{Time: time.Now(), ByNode: listed.ByNode}, []unansweredNode{}}
+	s := loadSample{ranking.Sample{Time: time.Now(), ByNode: listed.ByNode}, []inspect.UnansweredNode{}}
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
 		if len(failures) == len(listed.ByNode)+len(listed.Unanswered) {
 			return s, failures[id]
 		}
-		s.unanswered = append(s.unanswered, unansweredNode{ID: id.String(), Error: cli.UserMessage(failures[id])})
+		s.unanswered = append(s.unanswered,
+			inspect.UnansweredNode{ID: id.String(), Error: cli.UserMessage(failures[id])})
 	}
 	return s, nil
 }
@@ -160,7 +162,8 @@ func loadCells(by ranking.By, x ranking.Row) string {
 		first, rest = display.Cell(x.Path), job+"\t"+user
 	case ranking.ByClient:
 		c := x.Client
-		return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", host, processCell(c.Program, c.PID), display.Cell(c.MountPoint),
+		return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", host, inspect.ProcessCell(c.Program, c.PID),
+			display.Cell(c.MountPoint),
 			cmp.Or(cli.Quoted(c.KeyName), "(cluster key)"), roughly(c.Requests))
 	}
 	if x.Others {

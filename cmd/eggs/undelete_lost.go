@@ -9,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/maintenance/loss"
@@ -58,7 +59,7 @@ func (l *lostVersions) isLost(ctx context.Context, p string, version *client.Att
 
 // find lists the lost files of some trees. It refuses while a restored cluster may yet find their blocks.
 func (l *lostVersions) find(ctx context.Context, c *client.Client, roots []string) (paths []string, _ error) {
-	if err := checkSearchEnded(ctx, c, "eggs.undelete"); err != nil {
+	if err := inspect.CheckSearchEnded(ctx, c, "eggs.undelete"); err != nil {
 		return nil, err
 	}
 	survey, err := l.checker.ConfirmedSurvey(ctx)
@@ -86,17 +87,4 @@ func (l *lostVersions) find(ctx context.Context, c *client.Client, roots []strin
 		}
 	}
 	return paths, nil
-}
-
-func checkSearchEnded(ctx context.Context, c *client.Client, op string) error {
-	st, err := c.ClusterStatus(ctx)
-	if err != nil {
-		return err
-	}
-	for _, p := range st.Problems {
-		if p.Code == "block-search" {
-			return eggs.E(op, eggs.Busy, p.What+": wait until 'eggs status' no longer says so")
-		}
-	}
-	return nil
 }

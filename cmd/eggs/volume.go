@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/policytags"
@@ -72,10 +73,10 @@ No limit or budget of the parent applies in a volume.
 				o.Say("volume %s is created; 'eggs key make --role client --volume %[1]s NAME' makes a key for it",
 					cli.Quoted(a[0]))
 				if p, err := c.Policies(ctx, root.ID); err == nil {
-					o.Say("its files are %s", filesPolicyInWords(p.Files, "eggs", a[0]))
+					o.Say("its files are %s", inspect.FilesPolicyInWords(p.Files, "eggs", a[0]))
 				}
 				if policies.Snapshot != nil {
-					o.Say("its retention is %s", retentionInWords(retention.PolicyOf(policies.Snapshot)))
+					o.Say("its retention is %s", inspect.RetentionInWords(retention.PolicyOf(policies.Snapshot)))
 				}
 				return nil
 			})(cmd, a)
@@ -86,19 +87,20 @@ No limit or budget of the parent applies in a volume.
 // volumeRow is a line of `eggs volume list`.
 type volumeRow struct {
 	cli.PathField
-	ID        string    `json:"id"`
-	MaxBytes  int64     `json:"max_bytes,omitempty"`
-	MaxFiles  int64     `json:"max_files,omitempty"`
-	MaxStored int64     `json:"max_stored_bytes,omitempty"`
-	Used      usageLine `json:"used"`
-	Stored    int64     `json:"stored_bytes"`
-	Keys      []string  `json:"keys"` // the names of those that are not revoked
+	ID        string            `json:"id"`
+	MaxBytes  int64             `json:"max_bytes,omitempty"`
+	MaxFiles  int64             `json:"max_files,omitempty"`
+	MaxStored int64             `json:"max_stored_bytes,omitempty"`
+	Used      inspect.UsageLine `json:"used"`
+	Stored    int64             `json:"stored_bytes"`
+	Keys      []string          `json:"keys"` // the names of those that are not revoked
 }
 
 func volumeRowOf(v client.VolumeInfo, keys []string) volumeRow {
 	return volumeRow{
 		PathField: cli.FieldOf(v.Path), ID: v.ID.String(), MaxBytes: v.MaxBytes, MaxFiles: v.MaxFiles,
-		MaxStored: v.MaxStored, Used: usageLine{v.Usage.Bytes, v.Usage.Files, v.Usage.Directories}, Stored: v.Stored,
+		MaxStored: v.MaxStored, Stored: v.Stored,
+		Used: inspect.UsageLine{Bytes: v.Usage.Bytes, Files: v.Usage.Files, Directories: v.Usage.Directories},
 		Keys: append([]string{}, keys...),
 	}
 }

@@ -11,9 +11,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
-	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
-	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/space"
 	"eggsfs/internal/maintenance/treewalk"
 )
@@ -126,24 +125,7 @@ func (r *separation) print(o *cli.Options, volume string) {
 		if to.Path == "/" {
 			place = "no volume"
 		}
-		o.Say("%s %s in %s, instead of %s", tallyText(to.Tally, "collected file"), verb, place, cli.Quoted(volume))
+		o.Say("%s %s in %s, instead of %s", inspect.TallyText(to.Tally, "collected file"), verb, place,
+			cli.Quoted(volume))
 	}
-}
-
-// strandedAt sums what a volume stores only for copies outside it. It returns nil if p is not the root of a volume.
-func strandedAt(ctx context.Context, c *client.Client, p string) (*space.Tally, error) {
-	a, err := c.Walk(ctx, p)
-	if err != nil || !a.IsVolume() {
-		return nil, fspath.UnlessGone(err)
-	}
-	found, err := space.FindStranded(ctx, c, a.ID)
-	if err != nil {
-		return nil, err
-	}
-	return &found.Tally, nil
-}
-
-func strandedText(volume string, t space.Tally) string {
-	return fmt.Sprintf("%s still stores %s that only copies outside it share; to end that: eggs volume separate %s",
-		cli.Quoted(volume), tallySize(t), display.ShellWord(volume))
 }

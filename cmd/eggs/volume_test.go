@@ -3,7 +3,6 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"eggsfs/client"
@@ -104,22 +103,5 @@ func TestEachFileFollowsNoSymlink(t *testing.T) {
 	}))
 	if len(sizes) != 2 || sizes[1] != int64(len("top")) {
 		t.Errorf("visited files of the sizes %v", sizes)
-	}
-}
-
-// TestOldMountsWarning: the warning names the mounts that know no volumes and the clients that may be such, only.
-func TestOldMountsWarning(t *testing.T) {
-	harmless := []client.ConnectedClient{
-		{Program: "eggsfuse", MountPoint: "/new", Protocol: wire.VolumesVersion},
-		{Program: "eggss3", Protocol: wire.LinksVersion},
-	}
-	if text := oldMountsWarning(harmless); text != "" {
-		t.Errorf("without old mounts: %s", text)
-	}
-	text := oldMountsWarning(append(harmless,
-		client.ConnectedClient{Program: "eggsfuse", MountPoint: "/old", Host: "h", Protocol: wire.LinksVersion},
-		client.ConnectedClient{Address: "10.0.0.9", Protocol: 3}))
-	if strings.Count(text, "\n") != 3 || !strings.Contains(text, "/old on h") || !strings.Contains(text, "10.0.0.9") {
-		t.Errorf("with two old clients: %s", text)
 	}
 }

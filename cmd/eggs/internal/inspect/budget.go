@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"cmp"
@@ -21,8 +21,8 @@ import (
 	"eggsfs/internal/client/undelete"
 )
 
-// budgetLine is a budget for the old versions of a directory.
-type budgetLine struct {
+// BudgetLine is a budget for the old versions of a directory.
+type BudgetLine struct {
 	cli.PathField       // of the directory that the budget was set for
 	MaxBytes      int64 `json:"max_bytes"` // 0: it was removed, after it had erased versions
 	Deleted       int64 `json:"deleted_bytes"`
@@ -30,7 +30,7 @@ type budgetLine struct {
 	CompleteSince *time.Time `json:"complete_since,omitempty"`
 }
 
-func (b budgetLine) String() string {
+func (b BudgetLine) String() string {
 	text := fmt.Sprintf("%s of %s in old versions below %s", humanize.IBytes(uint64(b.Deleted)),
 		humanize.IBytes(uint64(b.MaxBytes)), cli.Quoted(b.Path))
 	if b.MaxBytes == 0 {
@@ -42,12 +42,12 @@ func (b budgetLine) String() string {
 	return text + "; complete since " + cli.FormatChangeTime(b.CompleteSince) + ", within the retention"
 }
 
-// budgetLines converts the budgets of a directory, nearest first. cli.PathOf is that of quotaLines.
-func budgetLines(all []history.Budget, pathOf func(eggs.InodeID) string) (lines []budgetLine) {
+// budgetLines converts the budgets of a directory, nearest first. PathOf is that of quotaLines.
+func budgetLines(all []history.Budget, pathOf func(eggs.InodeID) string) (lines []BudgetLine) {
 	var erased eggs.Time
 	for _, b := range slices.Backward(all) {
 		at := cmp.Or(pathOf(b.Dir), "directory "+b.Dir.String())
-		line := budgetLine{PathField: cli.FieldOf(at), MaxBytes: b.MaxBytes, Deleted: b.Retained}
+		line := BudgetLine{PathField: cli.FieldOf(at), MaxBytes: b.MaxBytes, Deleted: b.Retained}
 		erased = max(erased, b.ErasedUntil)
 		if erased != 0 {
 			line.CompleteSince = new(erased.Std().UTC())
@@ -58,8 +58,8 @@ func budgetLines(all []history.Budget, pathOf func(eggs.InodeID) string) (lines 
 	return lines
 }
 
-// budgetNotes returns one line for each of some budgets, which may be listed repeatedly.
-func budgetNotes(budgets []budgetLine) (notes []string) {
+// BudgetNotes returns one line for each of some budgets, which may be listed repeatedly.
+func BudgetNotes(budgets []BudgetLine) (notes []string) {
 	seen := map[string]bool{}
 	for _, b := range budgets {
 		if !seen[b.Path] {
@@ -70,8 +70,8 @@ func budgetNotes(budgets []budgetLine) (notes []string) {
 	return notes
 }
 
-// completeSince returns the latest time of some budgets, or nil if they have erased nothing.
-func completeSince(budgets []budgetLine) (since *time.Time) {
+// CompleteSince returns the latest time of some budgets, or nil if they have erased nothing.
+func CompleteSince(budgets []BudgetLine) (since *time.Time) {
 	for _, b := range budgets {
 		if b.CompleteSince != nil && (since == nil || b.CompleteSince.After(*since)) {
 			since = b.CompleteSince
@@ -80,8 +80,8 @@ func completeSince(budgets []budgetLine) (since *time.Time) {
 	return since
 }
 
-// smallestBudget returns its bytes, or 0 if there is none.
-func smallestBudget(budgets []budgetLine) (bytes int64) {
+// SmallestBudget returns its bytes, or 0 if there is none.
+func SmallestBudget(budgets []BudgetLine) (bytes int64) {
 	for _, b := range budgets {
 		if b.MaxBytes != 0 {
 			bytes = min(cmp.Or(bytes, b.MaxBytes), b.MaxBytes)
@@ -90,8 +90,8 @@ func smallestBudget(budgets []budgetLine) (bytes int64) {
 	return bytes
 }
 
-// budgetsOf lists the budgets that apply to the directory at p.
-func budgetsOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID) ([]budgetLine, error) {
+// BudgetsOf lists the budgets that apply to the directory at p.
+func BudgetsOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID) ([]BudgetLine, error) {
 	all, err := private.MaintenanceOf(c).Budgets(ctx, dir)
 	if err != nil || len(all) == 0 {
 		return nil, err
@@ -99,14 +99,14 @@ func budgetsOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID
 	return budgetLines(all, pathsAbove(ctx, c, p)), nil
 }
 
-// budgetsOnMount is budgetsOf without a key.
-func budgetsOnMount(dir string) ([]budgetLine, error) {
+// BudgetsOnMount is BudgetsOf without a key.
+func BudgetsOnMount(dir string) ([]BudgetLine, error) {
 	all, err := keyless.Budgets(dir)
 	return budgetLines(all, localPathsAbove(dir)), err
 }
 
-// budgetsAt lists the budgets that apply to the old versions at a path, which need not exist.
-func budgetsAt(ctx context.Context, t cli.VersionTree, p string) ([]budgetLine, error) {
+// BudgetsAt lists the budgets that apply to the old versions at a path, which need not exist.
+func BudgetsAt(ctx context.Context, t cli.VersionTree, p string) ([]BudgetLine, error) {
 	p, err := t.Resolve(ctx, p, 0)
 	if err != nil {
 		return nil, err
@@ -157,7 +157,7 @@ func budgetsAt(ctx context.Context, t cli.VersionTree, p string) ([]budgetLine, 
 	return budgetLines(all, func(id eggs.InodeID) string { return cmp.Or(removed[id], pathOf(id)) }), nil
 }
 
-// budgetsIn returns the budgets of a directory that exists, and the argument cli.PathOf of budgetLines.
+// budgetsIn returns the budgets of a directory that exists, and the argument PathOf of budgetLines.
 func budgetsIn(
 	ctx context.Context, t cli.VersionTree, dir string,
 ) ([]history.Budget, func(eggs.InodeID) string, error) {
@@ -182,6 +182,6 @@ func budgetsIn(
 	return all, pathsAbove(ctx, t.Client, dir), err
 }
 
-func warnOfUnknownBudget(o *cli.Options, p string, err error) {
+func WarnOfUnknownBudget(o *cli.Options, p string, err error) {
 	o.Warn("%s: it is unknown whether its history is complete: %s", cli.Quoted(p), cli.UserMessage(err))
 }

@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"cmp"
@@ -11,20 +11,21 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/eggs"
 )
 
-// quotaLine is a quota that applies to a directory, and what is used of it.
-type quotaLine struct {
+// QuotaLine is a quota that applies to a directory, and what is used of it.
+type QuotaLine struct {
 	cli.PathField           // of the directory that the quota was set for
 	MaxBytes      int64     `json:"max_bytes,omitempty"`
 	MaxFiles      int64     `json:"max_files,omitempty"`
-	Used          usageLine `json:"used"`
+	Used          UsageLine `json:"used"`
 	MaxStored     int64     `json:"max_stored_bytes,omitempty"`
 	Stored        int64     `json:"stored_bytes,omitempty"`
 }
 
-func (q quotaLine) String() string {
+func (q QuotaLine) String() string {
 	var parts []string
 	if q.MaxBytes > 0 {
 		parts = append(parts, fmt.Sprintf("%s of %s", humanize.IBytes(uint64(q.Used.Bytes)),
@@ -44,8 +45,8 @@ func (q quotaLine) String() string {
 	return text + " below " + cli.Quoted(q.Path)
 }
 
-// quotasOf lists the quotas that apply to a directory.
-func quotasOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID) ([]quotaLine, error) {
+// QuotasOf lists the quotas that apply to a directory.
+func QuotasOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID) ([]QuotaLine, error) {
 	all, err := c.Quotas(ctx, dir)
 	if err != nil || len(all) == 0 {
 		return nil, err
@@ -67,15 +68,36 @@ func pathsAbove(ctx context.Context, c *client.Client, p string) func(eggs.Inode
 	}
 }
 
-// quotaLines converts quotas. cli.PathOf returns "" for a directory whose path is not known.
-func quotaLines(all []client.Quota, pathOf func(eggs.InodeID) string) (lines []quotaLine) {
+// quotaLines converts quotas. PathOf returns "" for a directory whose path is not known.
+func quotaLines(all []client.Quota, pathOf func(eggs.InodeID) string) (lines []QuotaLine) {
 	for _, q := range all {
 		at := cmp.Or(pathOf(q.Dir), "directory "+q.Dir.String())
-		lines = append(lines, quotaLine{
+		lines = append(lines, QuotaLine{
 			cli.FieldOf(at), q.MaxBytes, q.MaxFiles,
-			usageLine{q.Used.Bytes, q.Used.Files, q.Used.Directories},
+			UsageLine{q.Used.Bytes, q.Used.Files, q.Used.Directories},
 			q.MaxStored, q.Stored,
 		})
 	}
 	return lines
+}
+
+// UsageLine is how much is in a directory and below it.
+type UsageLine struct {
+	Bytes       int64 `json:"bytes"`
+	Files       int64 `json:"files"`
+	Directories int64 `json:"directories"`
+}
+
+func (u *UsageLine) String() string {
+	return fmt.Sprintf("%s (%s bytes) in %s files, %s directories", humanize.IBytes(uint64(u.Bytes)),
+		humanize.Comma(u.Bytes), humanize.Comma(u.Files), humanize.Comma(u.Directories))
+}
+
+func QuotasOnMount(dir string, quotas []client.Quota) []QuotaLine {
+	return quotaLines(quotas, localPathsAbove(dir))
+}
+
+// localPathsAbove is pathsAbove for a path on a mount.
+func localPathsAbove(dir string) func(eggs.InodeID) string {
+	return func(id eggs.InodeID) string { return keyless.FindAbove(dir, id) }
 }

@@ -1,4 +1,6 @@
-package main
+// Package inspect looks up and words what several families of commands report: quotas, budgets, retained space,
+// losses, events, clients, and what older nodes lack.
+package inspect
 
 import (
 	"cmp"
@@ -14,20 +16,20 @@ import (
 	"eggsfs/wire"
 )
 
-// rebalances reports whether a cluster is new enough to rebalance its disks.
-func rebalances(f *wire.Facts) bool { return f.Protocol >= wire.LargeClusterVersion }
+// Rebalances reports whether a cluster is new enough to rebalance its disks.
+func Rebalances(f *wire.Facts) bool { return f.Protocol >= wire.LargeClusterVersion }
 
-// checkRebalanceSetting fails if put has a setting for rebalancing, and the cluster would ignore it.
-func checkRebalanceSetting(f *wire.Facts, put *wire.PutCluster) error {
-	if put.Rebalance == wire.PutCluster_UNSET || rebalances(f) {
+// CheckRebalanceSetting fails if put has a setting for rebalancing, and the cluster would ignore it.
+func CheckRebalanceSetting(f *wire.Facts, put *wire.PutCluster) error {
+	if put.Rebalance == wire.PutCluster_UNSET || Rebalances(f) {
 		return nil
 	}
 	return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and rebalances disks "+
 		"from %d on: upgrade all nodes first", f.Protocol, wire.LargeClusterVersion))
 }
 
-// checkAddsDisks fails for a node that takes new disks only when it starts.
-func checkAddsDisks(node *wire.NodeFact) error {
+// CheckAddsDisks fails for a node that takes new disks only when it starts.
+func CheckAddsDisks(node *wire.NodeFact) error {
 	if node.Protocol >= wire.AddDiskVersion {
 		return nil
 	}
@@ -35,23 +37,23 @@ func checkAddsDisks(node *wire.NodeFact) error {
 		"with the disk in its settings", eggs.NodeID(node.Id)), eggs.Unsupported)
 }
 
-// printUncountedFiles stands in for the counts of unsafe files, which an old cluster does not have.
-func printUncountedFiles(out io.Writer, st *client.ClusterStatus) {
+// PrintUncountedFiles stands in for the counts of unsafe files, which an old cluster does not have.
+func PrintUncountedFiles(out io.Writer, st *client.ClusterStatus) {
 	if st.NewestFacts().Protocol != 0 { // otherwise no node has the facts, and a problem says why
 		fmt.Fprintf(out, "files: not counted until all nodes are upgraded to protocol %d\n", wire.SafetyVersion)
 	}
 }
 
-// checkHasVolumes fails with Kind Version if the cluster is too old for volumes. It ignores other errors.
-func checkHasVolumes(ctx context.Context, c *client.Client) error {
+// CheckHasVolumes fails with Kind Version if the cluster is too old for volumes. It ignores other errors.
+func CheckHasVolumes(ctx context.Context, c *client.Client) error {
 	if err := c.CheckVolumes(ctx); errors.Is(err, eggs.Version) {
 		return err
 	}
 	return nil
 }
 
-// warnOfOldMounts lists the connected mounts that know no volumes, and so enter them as if with --cross-volumes.
-func warnOfOldMounts(ctx context.Context, c *client.Client) {
+// WarnOfOldMounts lists the connected mounts that know no volumes, and so enter them as if with --cross-volumes.
+func WarnOfOldMounts(ctx context.Context, c *client.Client) {
 	all, unanswered, err := c.ConnectedClients(ctx)
 	fmt.Fprint(display.Stderr, oldMountsWarning(all))
 	if err != nil || len(unanswered) > 0 {
@@ -80,16 +82,16 @@ func oldMountsWarning(all []client.ConnectedClient) string {
 		"make it confuse files with those of other volumes. Upgrade them:\n" + list
 }
 
-// whyNoClients says why a node did not list its clients. An old one does not know the request.
-func whyNoClients(err error) string {
+// WhyNoClients says why a node did not list its clients. An old one does not know the request.
+func WhyNoClients(err error) string {
 	if errors.Is(err, eggs.Unsupported) {
 		return "it is older than protocol 7"
 	}
 	return cli.UserMessage(err)
 }
 
-// explainLocalLocks explains the error of a cluster that keeps no registrations. Other errors are returned as they are.
-func explainLocalLocks(err error) error {
+// ExplainLocalLocks explains the error of a cluster that keeps no registrations. Other errors are returned as they are.
+func ExplainLocalLocks(err error) error {
 	if errors.Is(err, eggs.Unsupported) {
 		return fmt.Errorf("locks are local to each mount until all nodes speak protocol %d: %w",
 			wire.RegistrationVersion, err)

@@ -1,7 +1,8 @@
-package main
+package inspect
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"path"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/moby/sys/mountinfo"
 
 	"eggsfs/client"
@@ -19,21 +21,23 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/display"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/mount/mountctl"
+	"eggsfs/wire"
 )
 
 // ownLossesTime bounds the delay of the status with a key, also if host names do not resolve.
 const ownLossesTime = 2 * time.Second
 
-// lossItem is a change of the user that a mount has lost, or a count of such changes that it no longer lists.
-type lossItem struct {
-	refusalItem
+// LossItem is a change of the user that a mount has lost, or a count of such changes that it no longer lists.
+type LossItem struct {
+	RefusalItem
 	Fate backlog.Fate `json:"fate,omitempty"`
 	User uint32       `json:"user,omitempty"` // whose it is, if root is told of another user's
 }
 
-// lossesOf returns the losses of some mounts, with remedies for a user with or without a key.
-func lossesOf(hasKey bool, mounts ...keyless.Mount) (items []lossItem) {
+// LossesOf returns the losses of some mounts, with remedies for a user with or without a key.
+func LossesOf(hasKey bool, mounts ...keyless.Mount) (items []LossItem) {
 	var table mountpath.Table
 	if hasKey {
 		table = mountpath.Read(cli.MountTable)
@@ -49,7 +53,7 @@ func lossesOf(hasKey bool, mounts ...keyless.Mount) (items []lossItem) {
 					p = path.Join(at.Base, at.Below)
 				}
 			}
-			items = append(items, lossItem{refusalItemOf(r, remedyOfLoss(r, p)), r.Fate, r.User})
+			items = append(items, LossItem{RefusalItemOf(r, remedyOfLoss(r, p)), r.Fate, r.User})
 		}
 	}
 	return items
@@ -90,8 +94,8 @@ func remedyOfLoss(r mountctl.Refusal, p string) string {
 		at, display.ShellWord(name), display.ShellWord(p))
 }
 
-// printLossItems prints each loss, and a remedy after the last of those that share it.
-func printLossItems(w io.Writer, items []lossItem) {
+// PrintLossItems prints each loss, and a remedy after the last of those that share it.
+func PrintLossItems(w io.Writer, items []LossItem) {
 	for i, x := range items {
 		what := x.Call + " of " + cmp.Or(cli.Quoted(x.Path), "a file")
 		if x.User != 0 {
@@ -109,22 +113,62 @@ func printLossItems(w io.Writer, items []lossItem) {
 	}
 }
 
-// printOwnLosses ends the status with a key. It asks no mount of another cluster, and ignores one that is silent.
-func printOwnLosses(o *cli.Options, c *client.Client) {
+// PrintOwnLosses ends the status with a key. It asks no mount of another cluster, and ignores one that is silent.
+func PrintOwnLosses(o *cli.Options, c *client.Client) {
 	mounts := mountpath.Read(cli.MountTable).Mounts()
 	if len(mounts) == 0 {
 		return
 	}
-	items, _ := keyless.Within(ownLossesTime, func() ([]lossItem, error) {
+	items, _ := keyless.Within(ownLossesTime, func() ([]LossItem, error) {
 		own := nodeaddr.ClusterOf(c.Routes(), strings.Split(o.Cluster, ","))
 		mounts = slices.DeleteFunc(mounts, func(m *mountinfo.Info) bool {
 			addresses, _ := mountctl.SplitSource(m.Source)
 			return own.Excludes(strings.Split(addresses, ","))
 		})
-		return lossesOf(true, keyless.AskRefused(mounts)...), nil
+		return LossesOf(true, keyless.AskRefused(mounts)...), nil
 	})
 	if len(items) > 0 {
 		fmt.Fprintln(cli.Stdout, "\nlost on the mounts of this machine:")
-		printLossItems(cli.Stdout, items)
+		PrintLossItems(cli.Stdout, items)
 	}
+}
+
+// RefusalItem is one of the user's calls that a mount has refused.
+type RefusalItem struct {
+	cli.PathField
+	Time   time.Time       `json:"time"`
+	Count  int             `json:"count"`
+	Call   string          `json:"call"`
+	Reason mountctl.Reason `json:"reason"`
+	Cause  string          `json:"cause"`
+	Remedy string          `json:"remedy"`
+}
+
+func RefusalItemOf(r mountctl.Refusal, remedy string) RefusalItem {
+	return RefusalItem{cli.FieldOf(string(r.Path)), r.Time.UTC(), r.Count, r.Call, r.Reason, r.Cause, remedy}
+}
+
+func ClassCounts(s *wire.Safety) string {
+	var all []string
+	for _, c := range safety.Shown {
+		text := "0"
+		if t := safety.Tally(s, c.Bit); t != nil {
+			text = fmt.Sprintf("%d (%s)", t.Files, humanize.IBytes(t.Bytes))
+		}
+		all = append(all, text+" "+c.Text)
+	}
+	return strings.Join(all, ", ")
+}
+
+func CheckSearchEnded(ctx context.Context, c *client.Client, op string) error {
+	st, err := c.ClusterStatus(ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range st.Problems {
+		if p.Code == "block-search" {
+			return eggs.E(op, eggs.Busy, p.What+": wait until 'eggs status' no longer says so")
+		}
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"context"
@@ -15,8 +15,8 @@ import (
 // shortExpiry is the life below which a new snapshot needs a confirmation: its minutes may be meant as months.
 const shortExpiry = time.Hour
 
-// expiryLosses describes a short life of a new snapshot. after is 0 if it does not expire.
-func expiryLosses(p, name string, after time.Duration) []string {
+// ExpiryLosses describes a short life of a new snapshot. after is 0 if it does not expire.
+func ExpiryLosses(p, name string, after time.Duration) []string {
 	if after == 0 || after >= shortExpiry {
 		return nil
 	}
@@ -24,8 +24,8 @@ func expiryLosses(p, name string, after time.Duration) []string {
 		cli.Quoted(p), name, cli.DurationInWords(after))}
 }
 
-// releaseLosses describes what becomes of a snapshot of the directory at p without its hold.
-func releaseLosses(p string, s client.NamedSnapshot, now time.Time) []string {
+// ReleaseLosses describes what becomes of a snapshot of the directory at p without its hold.
+func ReleaseLosses(p string, s client.NamedSnapshot, now time.Time) []string {
 	fate := "can be removed"
 	switch {
 	case !s.Held:
@@ -40,8 +40,8 @@ func releaseLosses(p string, s client.NamedSnapshot, now time.Time) []string {
 	return []string{fmt.Sprintf("%s: without its hold, the snapshot %s %s", cli.Quoted(p), s.Name, fate)}
 }
 
-// scheduleLosses describes what the directory at p loses if these periods replace its schedule.
-func scheduleLosses(
+// ScheduleLosses describes what the directory at p loses if these periods replace its schedule.
+func ScheduleLosses(
 	ctx context.Context, c *client.Client, p string, dir eggs.InodeID, periods []client.SnapshotPeriod,
 ) ([]string, error) {
 	schedules, err := c.SnapshotSchedules(ctx, dir)
