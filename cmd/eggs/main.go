@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/commands/mirrorcmd"
 	"eggsfs/eggs"
 	"eggsfs/internal/settings/aliases"
 )
@@ -71,7 +72,7 @@ A relative path is a path on a mount of that cluster.
 	for id, cmds := range map[string][]*cobra.Command{
 		"files":   append(fileCommands(o), snapshotCommand(o)),
 		"monitor": append(monitorCommands(o), statusCommand(o), topCommand(o)),
-		"admin":   append(adminCommands(o), mirrorCommand(o), storeCommand(o)),
+		"admin":   append(adminCommands(o), mirrorcmd.Command(o), storeCommand(o)),
 		"tools":   append(toolCommands(o), devCommand(o)),
 	} {
 		for _, c := range cmds {

@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/clitest"
+	"eggsfs/cmd/eggs/internal/commands/mirrorcmd"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
@@ -95,7 +96,7 @@ func TestMirrorCommands(t *testing.T) {
 	}
 	b.put("f", "two")
 	a.run(cli.ExitOK, "mirror follow /v "+b.source)
-	a.run(exitFatal, once+b.key, "lost", "--rollback")
+	a.run(mirrorcmd.ExitFatal, once+b.key, "lost", "--rollback")
 	a.run(cli.ExitOK, "mirror list", "failing", "/v: the last attempt failed")
 	a.run(cli.ExitOK, once+b.key+" --rollback -o json", `"snapshot":"mirror-`)
 	a.run(cli.ExitNotFound, "cat /v/lost")
@@ -112,7 +113,7 @@ func TestMirrorCommands(t *testing.T) {
 		base := b.record().Base
 		wait.Until(t, "a round", func() bool { return b.record().Base != base })
 	}
-	b.runDuring(exitFenced, "mirror run /v --every 1ms"+a.key, wire.MirrorFenced, func(func()) {
+	b.runDuring(mirrorcmd.ExitFenced, "mirror run /v --every 1ms"+a.key, wire.MirrorFenced, func(func()) {
 		nextRound()
 		_, err := b.c.TakeOverMirror(t.Context(), b.attr("/v").ID)
 		require.NoError(t, err)
@@ -126,7 +127,7 @@ func TestMirrorCommands(t *testing.T) {
 	a.put("newest", "four")
 	b.run(cli.ExitOK, once+a.key)
 	a.run(cli.ExitOK, "snapshot remove /v "+b.record().Base)
-	b.run(exitFatal, "mirror run /v"+a.key, "no longer has the snapshot", "--resync")
+	b.run(mirrorcmd.ExitFatal, "mirror run /v"+a.key, "no longer has the snapshot", "--resync")
 	b.run(cli.ExitOK, once+a.key+" --resync", "before-resync-")
 	b.run(cli.ExitOK, "cat /v/newest", "four")
 
@@ -159,15 +160,15 @@ func TestMirrorRunWaitsForSource(t *testing.T) {
 	}()
 	b := newSite(t, 0xb)
 	b.run(cli.ExitOK, "mirror follow /v "+silent.Addr().String()+"/")
-	defer func(was time.Duration) { sourceTimeout = was }(sourceTimeout)
-	sourceTimeout = time.Millisecond
+	defer func(was time.Duration) { mirrorcmd.SourceTimeout = was }(mirrorcmd.SourceTimeout)
+	mirrorcmd.SourceTimeout = time.Millisecond
 
 	token := b.record().Token
 	b.run(cli.ExitUnreachable, "mirror run /v --once"+b.key, "/v: no node of the source answers")
 	if b.record().Token != token {
 		t.Error("a run that gave up has replaced the token")
 	}
-	b.runDuring(exitFenced, "mirror run /v"+b.key, wire.MirrorFenced, func(func()) {
+	b.runDuring(mirrorcmd.ExitFenced, "mirror run /v"+b.key, wire.MirrorFenced, func(func()) {
 		wait.Until(t, "the reason", func() bool { return strings.Contains(b.record().Error, "no node of the source") })
 		_, err := b.c.TakeOverMirror(t.Context(), b.attr("/v").ID)
 		require.NoError(t, err)

@@ -98,6 +98,8 @@ func TestImportRuleSeesViolation(t *testing.T) {
 		{"internal/mount/vfs", "github.com/hanwen/go-fuse/v2/fuse", false},
 		{"fuse", "github.com/hanwen/go-fuse/v2/fuse", true},
 		{"fuse", "eggsfs/wire", false},
+		{"cmd/eggs", "eggsfs/cmd/eggs/internal/commands/filecmd", true},
+		{"cmd/eggs/internal/commands/admincmd", "eggsfs/cmd/eggs/internal/commands/filecmd", false},
 		{"jepsen/harness", "eggsfs/internal/node", false},
 		{"internal/new", "os", false},
 	} {

@@ -1,4 +1,5 @@
-package main
+// Package mirrorcmd is the command "eggs mirror", which keeps a copy of a tree of another cluster.
+package mirrorcmd
 
 import (
 	"context"
@@ -17,7 +18,7 @@ import (
 	"eggsfs/wire"
 )
 
-func mirrorCommand(o *cli.Options) *cobra.Command {
+func Command(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "mirror", Short: "keep a read-only copy of a tree of another cluster", Args: cli.Args(cobra.NoArgs),
 		Long: `A mirror copies a directory tree of another cluster, the source, into a volume of this one, the
@@ -77,12 +78,12 @@ func addSourceKeyFlag(cmd *cobra.Command, file *string) {
 	}
 }
 
-// sourceTimeout limits the wait for a source's first answer, whatever --timeout is. Tests lower it.
-var sourceTimeout = time.Minute
+// SourceTimeout limits the wait for a source's first answer, whatever --timeout is. Tests lower it.
+var SourceTimeout = time.Minute
 
 // openSource connects to the source of a mirror.
 func openSource(ctx context.Context, o *cli.Options, m *wire.Mirror, keyFile string) (*client.Client, error) {
-	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, SourceTimeout)
 	defer cancel()
 	c, err := client.Open(ctx, client.Config{Addrs: m.SourceAddresses, KeyFile: keyFile, Timeout: o.Timeout})
 	if err == nil {

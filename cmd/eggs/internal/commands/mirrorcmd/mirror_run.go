@@ -1,4 +1,4 @@
-package main
+package mirrorcmd
 
 import (
 	"context"
@@ -23,8 +23,8 @@ import (
 
 // Exit codes of `eggs mirror run`, after which packaging/eggs-mirror@.service does not restart it.
 const (
-	exitFenced = 7
-	exitFatal  = 8
+	ExitFenced = 7
+	ExitFatal  = 8
 )
 
 // The pauses between failed attempts double from the first to the longest.
@@ -120,10 +120,10 @@ func (r *mirrorRun) run(ctx context.Context) error {
 		case client.IsFenced(err):
 			r.o.Warn("%s: %s. If 'eggs mirror list' still shows the volume, and no other 'eggs mirror run' is active, "+
 				"start this one again", cli.Quoted(r.path), wire.MirrorFenced)
-			return cli.ExitWith(exitFenced)
+			return cli.ExitWith(ExitFenced)
 		case mirror.IsFatal(err):
 			r.o.Warn("%s", cli.UserMessage(err)) // it ends with advice
-			return cli.ExitWith(exitFatal)
+			return cli.ExitWith(ExitFatal)
 		case r.once || r.mirror == nil && !isTemporary(err):
 			return err
 		case errors.Is(err, eggs.WrongCluster): // a client never accepts another cluster, so only a restart helps
