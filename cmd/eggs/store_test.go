@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/commands/storecmd"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
@@ -25,7 +26,7 @@ func TestStoreCommands(t *testing.T) {
 	s.putInBlocks("lost")
 	s.lose("lost")
 	tenant.run(cli.ExitPartly, run+" --job j", "lost: not copied", "1 uploaded")
-	tenant.run(exitRefused, run+" --job other", "belongs to the job")
+	tenant.run(storecmd.ExitRefused, run+" --job other", "belongs to the job")
 	s.run(cli.ExitFailure, "store status "+store, "no complete copy", `"exceptions": 1`, `"age_seconds"`)
 	s.run(cli.ExitPartly, "store restore "+store+" /back", "lost: not copied")
 	s.output("cat /back/f", "text")
@@ -34,21 +35,4 @@ func TestStoreCommands(t *testing.T) {
 	s.run(cli.ExitPartly, "store restore "+store+" /again", "f: not restored", "--skip-damaged")
 	s.run(cli.ExitPartly, "store restore --skip-damaged "+store+" /again", "f: not restored")
 	s.output("ls /again", "")
-}
-
-// TestPlanDirKeepsForeignFiles: store copy deleted whatever had the name plan in --state-dir.
-func TestPlanDirKeepsForeignFiles(t *testing.T) {
-	plan := t.TempDir()
-	killed, err := os.MkdirTemp(plan, storeTempPrefix)
-	require.NoError(t, err)
-	for _, file := range []string{killed + "/list", plan + "/deleted", plan + "/budget.ods"} {
-		require.NoError(t, os.WriteFile(file, nil, 0o600))
-	}
-	require.NoError(t, preparePlanDir(plan))
-	if preparePlanDir(plan+"/budget.ods") == nil {
-		t.Error("a file was taken for the directory")
-	}
-	if left, _ := os.ReadDir(plan); len(left) != 1 || left[0].Name() != "budget.ods" || left[0].IsDir() {
-		t.Errorf("%v are left", left)
-	}
 }

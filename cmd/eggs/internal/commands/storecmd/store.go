@@ -1,4 +1,5 @@
-package main
+// Package storecmd is the command "eggs store", which copies snapshots to an object store and restores them.
+package storecmd
 
 import (
 	"context"
@@ -19,13 +20,13 @@ import (
 	"eggsfs/internal/spill"
 )
 
-// exitRefused is the exit code for a storecopy.Refusal.
-const exitRefused = 3
+// ExitRefused is the exit code for a storecopy.Refusal.
+const ExitRefused = 3
 
 const storeExitCodes = `Exit codes: 0 ok, 1 failure, 2 usage, 3 refused until an operator decides,
 6 done, except for the paths that are listed.`
 
-func storeCommand(o *cli.Options) *cobra.Command {
+func Command(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "store", Short: "keep, verify and restore a copy in an object store", Args: cli.Args(cobra.NoArgs),
 		Long: `These commands keep a copy of a directory tree in an object store, with a manifest of names,
@@ -55,7 +56,7 @@ func storeError(ctx context.Context, err error) error {
 	}
 	fmt.Fprintln(display.Stderr, "eggs:", cli.UserMessage(err))
 	if errors.As(err, new(storecopy.Refusal)) {
-		return cli.ExitWith(exitRefused)
+		return cli.ExitWith(ExitRefused)
 	}
 	return cli.ExitWith(cli.ExitFailure)
 }
