@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/commands/mirrorcmd"
+	"eggsfs/cmd/eggs/internal/commands/statuscmd"
 	"eggsfs/cmd/eggs/internal/commands/storecmd"
 	"eggsfs/eggs"
 	"eggsfs/internal/settings/aliases"
@@ -72,7 +73,7 @@ A relative path is a path on a mount of that cluster.
 	root.AddGroup(groups...)
 	for id, cmds := range map[string][]*cobra.Command{
 		"files":   append(fileCommands(o), snapshotCommand(o)),
-		"monitor": append(monitorCommands(o), statusCommand(o), topCommand(o)),
+		"monitor": append(monitorCommands(o), statuscmd.Command(o), topCommand(o)),
 		"admin":   append(adminCommands(o), mirrorcmd.Command(o), storecmd.Command(o)),
 		"tools":   append(toolCommands(o), devCommand(o)),
 	} {

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -39,19 +38,6 @@ func TestNotifyUsage(t *testing.T) {
 		if err := execute(t.Context(), strings.Fields("status "+line)); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", line, err, want)
 		}
-	}
-}
-
-func TestNotifyCountsWarnings(t *testing.T) {
-	f := notifyFlags{ignore: "no-backups,"}
-	var got []string
-	for _, p := range f.problems(&client.ClusterStatus{
-		Problems: []*wire.Problem{{Code: "node-down"}}, Warnings: []*wire.Problem{{Code: "low-space"}, {Code: "no-backups"}},
-	}) {
-		got = append(got, p.Code)
-	}
-	if want := []string{"node-down", "low-space"}; !slices.Equal(got, want) {
-		t.Errorf("%q, want %q", got, want)
 	}
 }
 

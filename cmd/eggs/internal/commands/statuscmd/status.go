@@ -1,4 +1,5 @@
-package main
+// Package statuscmd is the command "eggs status", which reports the health of a cluster or of this machine's mounts.
+package statuscmd
 
 import (
 	"context"
@@ -22,7 +23,7 @@ import (
 	"eggsfs/wire"
 )
 
-func statusCommand(o *cli.Options) *cobra.Command {
+func Command(o *cli.Options) *cobra.Command {
 	var exit bool
 	var notify notifyFlags
 	cmd := &cobra.Command{
