@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/commands/devcmd"
 	"eggsfs/cmd/eggs/internal/commands/mirrorcmd"
 	"eggsfs/cmd/eggs/internal/commands/statuscmd"
 	"eggsfs/cmd/eggs/internal/commands/storecmd"
@@ -75,7 +76,7 @@ A relative path is a path on a mount of that cluster.
 		"files":   append(fileCommands(o), snapshotCommand(o)),
 		"monitor": append(monitorCommands(o), statuscmd.Command(o), topCommand(o)),
 		"admin":   append(adminCommands(o), mirrorcmd.Command(o), storecmd.Command(o)),
-		"tools":   append(toolCommands(o), devCommand(o)),
+		"tools":   append(toolCommands(o), devcmd.Command(o)),
 	} {
 		for _, c := range cmds {
 			c.GroupID = id

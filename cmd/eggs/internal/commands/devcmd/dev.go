@@ -1,4 +1,5 @@
-package main
+// Package devcmd is the command "eggs dev", which runs a local cluster.
+package devcmd
 
 import (
 	"context"
@@ -53,7 +54,7 @@ type devCluster struct {
 	gateway *devS3 // nil: none runs
 }
 
-func devCommand(o *cli.Options) *cobra.Command {
+func Command(o *cli.Options) *cobra.Command {
 	d := &devCluster{o: o}
 	cmd := &cobra.Command{
 		Use: "dev", Short: "run a local development cluster until Ctrl-C", Args: cli.Args(cobra.NoArgs),
