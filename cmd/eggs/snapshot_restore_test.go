@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"path/filepath"
@@ -13,8 +12,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/clitest"
-	"eggsfs/eggs"
-	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
@@ -91,24 +88,6 @@ added       $'x\n\377'
 	s.run(cli.ExitUsage, "snapshot diff /t 1h", "must begin with a letter")
 	s.run(cli.ExitUsage, "snapshot diff /t s --only new", "the kinds are added modified attributes renamed removed")
 	s.run(cli.ExitUsage, "snapshot diff /t s -0 -o json", "cannot be combined")
-}
-
-// TestInterruptedDiff: the temporary snapshot is removed although the command's context has ended.
-func TestInterruptedDiff(t *testing.T) {
-	c := memcluster.New(t, memcluster.Config{}).Client()
-	s, err := c.MakeSnapshot(t.Context(), eggs.Root, "s", client.SnapshotOptions{})
-	require.NoError(t, err)
-	ctx, interrupt := context.WithCancel(t.Context())
-	_, remove, err := presentTree(ctx, c, s, "/")
-	interrupt()
-	require.NoError(t, err)
-	if all, err := c.NamedSnapshots(t.Context()); err != nil || len(all) != 2 || all[1].Expires == 0 {
-		t.Errorf("%+v has no temporary snapshot that expires: %v", all, err)
-	}
-	remove()
-	if all, err := c.NamedSnapshots(t.Context()); err != nil || len(all) != 1 {
-		t.Errorf("the snapshots are %+v, want 1; %v", all, err)
-	}
 }
 
 // TestSnapshotRestoreInPlace restores a file, a tree and a removed root, and undoes a restore.

@@ -1,4 +1,5 @@
-package main
+// Package snapshotcmd is the command "eggs snapshot", which makes, schedules, compares and restores named snapshots.
+package snapshotcmd
 
 import (
 	"context"
@@ -19,7 +20,7 @@ import (
 const snapshotDirHelp = `A snapshot follows its directory when that is moved. A removed directory is named by its last
 path. If several have had that path, write /@ID instead, as 'eggs snapshot list' shows.`
 
-func snapshotCommand(o *cli.Options) *cobra.Command {
+func Command(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "snapshot", Short: "create and manage named snapshots", Args: cli.Args(cobra.NoArgs),
 		Long: `A named snapshot retains a directory tree as it was at one instant, with all attributes,
