@@ -1,4 +1,5 @@
-package main
+// Package topcmd is the command "eggs top", which shows the load of a cluster or a mount.
+package topcmd
 
 import (
 	"bytes"
@@ -19,7 +20,7 @@ import (
 	"eggsfs/internal/settings/unitflag"
 )
 
-func topCommand(o *cli.Options) *cobra.Command {
+func Command(o *cli.Options) *cobra.Command {
 	var mount, by string
 	var every time.Duration
 	cmd := &cobra.Command{
