@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/clitest"
+	"eggsfs/cmd/eggs/internal/commands/monitorcmd"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -15,7 +16,7 @@ import (
 
 // TestMain keeps a stall of the machine from failing a step of doctor, or adding a line to the output of a command.
 func TestMain(m *testing.M) {
-	cli.StepTimeout, cli.FirstAnswer, cli.ProgressEvery, recallWait = wait.Limit, wait.Limit, wait.Limit, wait.Limit
+	cli.StepTimeout, cli.FirstAnswer, cli.ProgressEvery, monitorcmd.RecallWait = wait.Limit, wait.Limit, wait.Limit, wait.Limit
 	cli.MountTable = os.DevNull // a probe would make the mounts of other tests busy when they are unmounted
 	m.Run()
 }

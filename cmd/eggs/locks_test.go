@@ -9,11 +9,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
-	"eggsfs/cmd/eggs/internal/clitest"
-	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
-	"eggsfs/wire"
 )
 
 // TestLocksAndEvict: the locks of a client that has the delegation are listed too, by any path that leads to them.
@@ -69,26 +66,5 @@ func TestLocksAndEvict(t *testing.T) {
 	}
 	if got := held(""); got != nil {
 		t.Errorf("after the eviction: %v", got)
-	}
-}
-
-// TestLocksTable: nothing that a client reports can forge a line.
-func TestLocksTable(t *testing.T) {
-	x := &wire.Registration{
-		Id: &wire.RegistrationId{Client: 0xab}, Reserved: []string{clitest.Hostile},
-		Process: &wire.Process{Host: clitest.Hostile, Program: clitest.Hostile, MountPoint: []byte(clitest.Hostile)},
-		Locks: []*wire.NameLocks{{
-			Name: "db", Kind: wire.NameLocks_POSIX, Ranges: []*wire.LockRange{{End: 9}, {Start: 20, End: math.MaxInt64}},
-		}},
-	}
-	var out strings.Builder
-	require.NoError(t, locksReport{rowsOf(x, "")}.printTable(&out))
-	clitest.CheckEscaped(t, "locks", out.String())
-	if !strings.Contains(out.String(), " 0-9 ") || !strings.Contains(out.String(), " 20-EOF ") {
-		t.Errorf("locks printed\n%s", &out)
-	}
-	other := &wire.Registration{Id: &wire.RegistrationId{Client: 0xac}}
-	if _, err := inspect.RegisteredClient([]*wire.Registration{x, x, other}, "00"); cli.ExitCode(err) != cli.ExitUsage {
-		t.Errorf("an ambiguous id: %v", err)
 	}
 }

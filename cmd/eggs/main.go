@@ -14,6 +14,7 @@ import (
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/commands/devcmd"
 	"eggsfs/cmd/eggs/internal/commands/mirrorcmd"
+	"eggsfs/cmd/eggs/internal/commands/monitorcmd"
 	"eggsfs/cmd/eggs/internal/commands/snapshotcmd"
 	"eggsfs/cmd/eggs/internal/commands/statuscmd"
 	"eggsfs/cmd/eggs/internal/commands/storecmd"
@@ -76,7 +77,7 @@ A relative path is a path on a mount of that cluster.
 	root.AddGroup(groups...)
 	for id, cmds := range map[string][]*cobra.Command{
 		"files":   append(fileCommands(o), snapshotcmd.Command(o)),
-		"monitor": append(monitorCommands(o), statuscmd.Command(o), topcmd.Command(o)),
+		"monitor": append(monitorcmd.Commands(o), statuscmd.Command(o), topcmd.Command(o)),
 		"admin":   append(adminCommands(o), mirrorcmd.Command(o), storecmd.Command(o)),
 		"tools":   append(toolCommands(o), devcmd.Command(o)),
 	} {

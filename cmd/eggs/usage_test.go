@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -130,14 +129,6 @@ func TestJSONOutput(t *testing.T) {
 		if code, out := run(line + " -o json"); code != cli.ExitOK || !json.Valid([]byte(out)) {
 			t.Errorf("eggs %s -o json: exit code %d; it printed %q", line, code, out)
 		}
-	}
-}
-
-// TestExplainCheckOfDirectory: without -r, --check of a directory would verify no block.
-func TestExplainCheckOfDirectory(t *testing.T) {
-	c := memcluster.New(t, memcluster.Config{}).Client()
-	if _, err := explain(t.Context(), c, "/", false, true); !errors.Is(err, eggs.IsDir) {
-		t.Errorf("got %v, want IsDir", err)
 	}
 }
 

@@ -1,6 +1,7 @@
-package main
+package monitorcmd
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -109,5 +110,13 @@ func TestTolerance(t *testing.T) {
 		if got := x.verdict(); got != "DEGRADED: "+want {
 			t.Errorf("%q, want %q", got, want)
 		}
+	}
+}
+
+// TestExplainCheckOfDirectory: without -r, --check of a directory would verify no block.
+func TestExplainCheckOfDirectory(t *testing.T) {
+	c := memcluster.New(t, memcluster.Config{}).Client()
+	if _, err := explain(t.Context(), c, "/", false, true); !errors.Is(err, eggs.IsDir) {
+		t.Errorf("got %v, want IsDir", err)
 	}
 }
