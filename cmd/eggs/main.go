@@ -18,6 +18,7 @@ import (
 	"eggsfs/cmd/eggs/internal/commands/snapshotcmd"
 	"eggsfs/cmd/eggs/internal/commands/statuscmd"
 	"eggsfs/cmd/eggs/internal/commands/storecmd"
+	"eggsfs/cmd/eggs/internal/commands/toolcmd"
 	"eggsfs/cmd/eggs/internal/commands/topcmd"
 	"eggsfs/eggs"
 	"eggsfs/internal/settings/aliases"
@@ -79,7 +80,7 @@ A relative path is a path on a mount of that cluster.
 		"files":   append(fileCommands(o), snapshotcmd.Command(o)),
 		"monitor": append(monitorcmd.Commands(o), statuscmd.Command(o), topcmd.Command(o)),
 		"admin":   append(adminCommands(o), mirrorcmd.Command(o), storecmd.Command(o)),
-		"tools":   append(toolCommands(o), devcmd.Command(o)),
+		"tools":   append(toolcmd.Commands(o), devcmd.Command(o)),
 	} {
 		for _, c := range cmds {
 			c.GroupID = id
