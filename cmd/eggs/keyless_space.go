@@ -5,18 +5,12 @@ import (
 	"context"
 	"errors"
 	"os"
-	"slices"
-	"strings"
-
-	"github.com/spf13/cobra"
 
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/undelete"
-	"eggsfs/internal/model/policytags"
-	"eggsfs/internal/mount/mountctl"
 )
 
 // mountUsage is du without a key. Like du(1), it goes on after a directory that the user may not read.
@@ -87,30 +81,4 @@ func dfOnMount(_ context.Context, o *cli.Options, paths []string) error {
 		r.Paths = append(r.Paths, line)
 	}
 	return printSpace(o, r)
-}
-
-func policyOnMount(_ context.Context, o *cli.Options, a []string) error {
-	p, err := keyless.Policy(a[0])
-	if err != nil {
-		return err
-	}
-	budgets, err := inspect.BudgetsOnMount(a[0])
-	if err != nil {
-		return err
-	}
-	return showPolicies(o, p.Tags, nil, inspect.QuotasOnMount(a[0], p.Quotas), budgets)
-}
-
-func setPolicyOnMount(o *cli.Options, cmd *cobra.Command, a []string) error {
-	if _, _, _, err := policytags.Parse(a[1:]); err != nil {
-		return cli.Usage(err)
-	}
-	value, isFiles := strings.CutPrefix(a[1], "files=")
-	if len(a) == 2 && isFiles && slices.Contains(mountctl.FilesValues, value) {
-		return o.OnMounts(func(context.Context, []string) error { return keyless.SetFiles(a[0], value) })(cmd, a[:1])
-	}
-	if missing := o.MissingKey(); missing != nil {
-		return cli.NeedsKey("all tags but files=changeable, write-once and inherit are for administrators", missing)
-	}
-	return cli.ErrNotThroughMount
 }

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/clitest"
+	"eggsfs/cmd/eggs/internal/commands/admincmd"
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
@@ -33,7 +34,7 @@ func copies(t *testing.T, w *memcluster.World) map[string]func(ctx context.Conte
 			if _, err := f.WriteString("text"); err != nil {
 				return err
 			}
-			return f.Finish(backupMode, true)
+			return f.Finish(admincmd.BackupMode, true)
 		},
 	}
 }

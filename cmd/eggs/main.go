@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/cmd/eggs/internal/commands/admincmd"
 	"eggsfs/cmd/eggs/internal/commands/devcmd"
 	"eggsfs/cmd/eggs/internal/commands/mirrorcmd"
 	"eggsfs/cmd/eggs/internal/commands/monitorcmd"
@@ -79,7 +80,7 @@ A relative path is a path on a mount of that cluster.
 	for id, cmds := range map[string][]*cobra.Command{
 		"files":   append(fileCommands(o), snapshotcmd.Command(o)),
 		"monitor": append(monitorcmd.Commands(o), statuscmd.Command(o), topcmd.Command(o)),
-		"admin":   append(adminCommands(o), mirrorcmd.Command(o), storecmd.Command(o)),
+		"admin":   append(admincmd.Commands(o), mirrorcmd.Command(o), storecmd.Command(o)),
 		"tools":   append(toolcmd.Commands(o), devcmd.Command(o)),
 	} {
 		for _, c := range cmds {

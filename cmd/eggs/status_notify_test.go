@@ -6,10 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"eggsfs/client"
-	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/testing/require"
-	"eggsfs/wire"
 )
 
 // TestNotifyWithoutCluster: a check that fails is itself reported, once.
@@ -38,20 +35,5 @@ func TestNotifyUsage(t *testing.T) {
 		if err := execute(t.Context(), strings.Fields("status "+line)); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", line, err, want)
 		}
-	}
-}
-
-// TestDisksOfDownNode: they were listed without a path, as empty, and like failed drives.
-func TestDisksOfDownNode(t *testing.T) {
-	f := &wire.DiskFact{Id: 7, Node: 2, Path: "/mnt/d2", Drive: "sdc, ata-X\n"}
-	st := &client.ClusterStatus{
-		Routes: &wire.Routes{Nodes: []*wire.RouteNode{{Id: 2}}},
-		Nodes:  []*wire.NodeStatus{{Id: 1, Facts: &wire.Facts{Version: 1, Disks: []*wire.DiskFact{f}}}},
-	}
-	var out strings.Builder
-	require.NoError(t, printDisks(&out, []diskRow{diskRowOf(t.Context(), membership.FromStatus(nil, st), f)}))
-	want := `not served - - - - sdc, ata-X\n /mnt/d2 its node does not answer`
-	if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
-		t.Errorf("%q is not in\n%s", want, &out)
 	}
 }

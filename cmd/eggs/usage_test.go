@@ -2,8 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,7 +10,6 @@ import (
 
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
-	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/ports"
 	"eggsfs/internal/testing/require"
@@ -129,20 +126,6 @@ func TestJSONOutput(t *testing.T) {
 		if code, out := run(line + " -o json"); code != cli.ExitOK || !json.Valid([]byte(out)) {
 			t.Errorf("eggs %s -o json: exit code %d; it printed %q", line, code, out)
 		}
-	}
-}
-
-// TestBackupToPipe: the name of a backup is not appended to the backup.
-func TestBackupToPipe(t *testing.T) {
-	r, w, err := os.Pipe()
-	require.NoError(t, err)
-	defer r.Close()
-	defer func(was *os.File) { os.Stdout = was }(os.Stdout)
-	os.Stdout = w
-	require.NoError(t, printBackup(&cli.Options{Quiet: true}, fmt.Sprint("/dev/fd/", w.Fd()), backup.Totals{}))
-	w.Close()
-	if out, err := io.ReadAll(r); err != nil || len(out) > 0 {
-		t.Errorf("%q was appended, %v", out, err)
 	}
 }
 
