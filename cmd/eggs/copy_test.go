@@ -1,30 +1,20 @@
 package main
 
 import (
-	"cmp"
-	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sort"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
 	"eggsfs"
-	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
-	"eggsfs/cmd/eggs/internal/clitest"
-	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
-
-// A probe would make the mounts of other tests busy when they are unmounted.
-func init() { cli.MountTable = os.DevNull }
 
 // TestCopyContinuesAfterErrors: what can't be copied is reported and skipped, the rest is copied, and nothing is
 // replaced by another kind.
@@ -122,67 +112,4 @@ func TestCopyFlags(t *testing.T) {
 	if st, err := os.Stat("g"); err != nil || st.Mode() != 0o750|fs.ModeSetuid || st.Size() != 4 {
 		t.Errorf("the file came back as %v, %v", st, err)
 	}
-}
-
-// TestInterruptedCopy: a copy that is interrupted leaves whole files only, and the next one adds the others.
-func TestInterruptedCopy(t *testing.T) {
-	c, o, src := memcluster.New(t, memcluster.Config{}).Client(), &cli.Options{Quiet: true}, t.TempDir()
-	for i := range 200 {
-		require.NoError(t, os.WriteFile(filepath.Join(src, fmt.Sprint(i)), make([]byte, 20<<10), 0o644))
-	}
-	require.NoError(t, eggsfs.New(c).Mkdir("d", 0o755))
-	dir, err := c.Walk(t.Context(), "/d")
-	require.NoError(t, err)
-	there := func() int {
-		items, err := readItems(t.Context(), c, dir.ID, true)
-		require.NoError(t, err)
-		for _, i := range items {
-			if i.Size != 20<<10 {
-				t.Fatalf("half a file: %v", i)
-			}
-		}
-		return len(items)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() { done <- putAll(ctx, o, c, []string{src + "/."}, "/d", false, copyFlags{recursive: true}) }()
-	for there() == 0 && len(done) == 0 { // each call waits for the cluster's answer
-	}
-	cancel()
-	if err := <-done; err != nil && !errors.Is(err, context.Canceled) {
-		t.Error(err)
-	}
-	there()
-	if err := putAll(t.Context(), o, c, []string{src + "/."}, "/d", false, copyFlags{recursive: true}); err != nil || there() != 200 {
-		t.Errorf("the next copy: %v; %d files", err, there())
-	}
-	out := clitest.CaptureOutput(t, func() {
-		flags := copyFlags{recursive: true, exclude: []string{"*.o", "a/x"}}
-		sayHowToResume(&cli.Options{}, "put", flags, []string{"a"}, "/b", false)
-	})
-	if !strings.Contains(out, "eggs put -r --exclude '*.o' --exclude a/x --exclude /x a/. /b") {
-		t.Errorf("the command to resume: %s", out)
-	}
-}
-
-func TestLsShowsSpecialFiles(t *testing.T) {
-	a := client.Attr{Mode: 0o640, Special: eggs.Special{Type: eggs.TypeFIFO}}
-	if got := modeString(itemOf("pipe", a)); got != "prw-r-----" {
-		t.Errorf("the mode of a FIFO is %s", got)
-	}
-}
-
-// readItems returns the entries of a directory, sorted by name.
-func readItems(ctx context.Context, c client.API, dir eggs.InodeID, attrs bool) ([]item, error) {
-	items := []item{}
-	for entries, err := range client.EntryPages(ctx, c, dir, 5000, attrs) {
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range entries {
-			items = append(items, itemOf(e.Name, *cmp.Or(e.Attr, &client.Attr{ID: e.Target})))
-		}
-	}
-	sort.Slice(items, func(i, j int) bool { return items[i].Name < items[j].Name })
-	return items, nil
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,9 +10,6 @@ import (
 
 	"eggsfs"
 	"eggsfs/cmd/eggs/internal/cli"
-	"eggsfs/cmd/eggs/internal/clitest"
-	"eggsfs/cmd/eggs/internal/fspath"
-	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
@@ -95,31 +91,5 @@ func TestFind(t *testing.T) {
 	}
 	if code, out := runCommand(t, []string{"find", "-help"}); code != cli.ExitOK || !strings.Contains(out, "--mtime") {
 		t.Errorf("find -help: exit code %d\n%s", code, out)
-	}
-}
-
-// TestFindWide: a tree that is wider and deeper than there are walkers is found as a whole, each path once.
-func TestFindWide(t *testing.T) {
-	c := memcluster.New(t, memcluster.Config{}).Client()
-	want := []string{"/"}
-	var fill func(dir eggs.InodeID, at string, depth int)
-	fill = func(dir eggs.InodeID, at string, depth int) {
-		for i := range 5 {
-			name := fmt.Sprint(i)
-			sub := memcluster.Mkdir(t, c, dir, name)
-			if want = append(want, fspath.Join(at, name)); depth > 1 {
-				fill(sub, fspath.Join(at, name), depth-1)
-			}
-		}
-	}
-	fill(eggs.Root, "/", 3)
-	var err error
-	got := strings.Fields(clitest.CaptureOutput(t, func() {
-		err = (&finder{c: c, tests: &findTests{maxDepth: 9}}).find(t.Context(), []string{"/"})
-	}))
-	slices.Sort(got)
-	slices.Sort(want)
-	if err != nil || !slices.Equal(got, want) {
-		t.Errorf("%v: %d paths, want %d", err, len(got), len(want))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/commands/admincmd"
 	"eggsfs/cmd/eggs/internal/commands/devcmd"
+	"eggsfs/cmd/eggs/internal/commands/filecmd"
 	"eggsfs/cmd/eggs/internal/commands/mirrorcmd"
 	"eggsfs/cmd/eggs/internal/commands/monitorcmd"
 	"eggsfs/cmd/eggs/internal/commands/snapshotcmd"
@@ -78,7 +79,7 @@ A relative path is a path on a mount of that cluster.
 	}
 	root.AddGroup(groups...)
 	for id, cmds := range map[string][]*cobra.Command{
-		"files":   append(fileCommands(o), snapshotcmd.Command(o)),
+		"files":   append(filecmd.Commands(o), snapshotcmd.Command(o)),
 		"monitor": append(monitorcmd.Commands(o), statuscmd.Command(o), topcmd.Command(o)),
 		"admin":   append(admincmd.Commands(o), mirrorcmd.Command(o), storecmd.Command(o)),
 		"tools":   append(toolcmd.Commands(o), devcmd.Command(o)),

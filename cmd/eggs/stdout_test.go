@@ -1,10 +1,8 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -26,34 +24,5 @@ func TestLostOutput(t *testing.T) {
 		if err := execute(t.Context(), strings.Fields(line)); !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("eggs %s: the output is lost, and the command returns %v", line, err)
 		}
-	}
-}
-
-// TestPutInterrupted: Ctrl-C ends "eggs put PIPE /x" also while nobody writes to the pipe.
-func TestPutInterrupted(t *testing.T) {
-	pipe := filepath.Join(t.TempDir(), "pipe")
-	require.NoError(t, syscall.Mkfifo(pipe, 0o600))
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if _, _, _, err := openLocal(ctx, pipe); !errors.Is(err, context.Canceled) {
-		t.Fatalf("open: %v", err)
-	}
-	w, err := os.OpenFile(pipe, os.O_RDWR, 0) // lets go whoever waits
-	require.NoError(t, err)
-	defer w.Close()
-	f, size, _, err := openLocal(t.Context(), pipe)
-	if err != nil || size != -1 {
-		t.Fatalf("a pipe with a writer: size %d, %v", size, err)
-	}
-	defer f.Close()
-	ctx, cancel = context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() {
-		_, err := (&interruptible{ctx, f}).Read(make([]byte, 1))
-		done <- err
-	}()
-	cancel()
-	if err := <-done; !errors.Is(err, context.Canceled) {
-		t.Fatalf("read: %v", err)
 	}
 }
