@@ -201,7 +201,7 @@ func (r *Resolver) locate(ctx context.Context, local string, byName bool) (*loca
 	return dir, nil
 }
 
-// PathOf returns the present path of the directory that has an inode number, without symlinks. It tries guess first.
+// pathOf returns the present path of the directory that has an inode number, without symlinks. It tries guess first.
 func (r *Resolver) pathOf(ctx context.Context, guess string, inode uint64) (string, bool) {
 	p, ok := mountedBase(ctx, r.Client, mountpath.Location{Base: guess, BaseInode: inode})
 	if !ok {

@@ -42,7 +42,7 @@ func (b BudgetLine) String() string {
 	return text + "; complete since " + cli.FormatChangeTime(b.CompleteSince) + ", within the retention"
 }
 
-// budgetLines converts the budgets of a directory, nearest first. PathOf is that of quotaLines.
+// budgetLines converts the budgets of a directory, nearest first. pathOf is that of quotaLines.
 func budgetLines(all []history.Budget, pathOf func(eggs.InodeID) string) (lines []BudgetLine) {
 	var erased eggs.Time
 	for _, b := range slices.Backward(all) {
@@ -157,7 +157,7 @@ func BudgetsAt(ctx context.Context, t cli.VersionTree, p string) ([]BudgetLine, 
 	return budgetLines(all, func(id eggs.InodeID) string { return cmp.Or(removed[id], pathOf(id)) }), nil
 }
 
-// budgetsIn returns the budgets of a directory that exists, and the argument PathOf of budgetLines.
+// budgetsIn returns the budgets of a directory that exists, and the argument pathOf of budgetLines.
 func budgetsIn(
 	ctx context.Context, t cli.VersionTree, dir string,
 ) ([]history.Budget, func(eggs.InodeID) string, error) {

@@ -68,7 +68,7 @@ func pathsAbove(ctx context.Context, c *client.Client, p string) func(eggs.Inode
 	}
 }
 
-// quotaLines converts quotas. PathOf returns "" for a directory whose path is not known.
+// quotaLines converts quotas. pathOf returns "" for a directory whose path is not known.
 func quotaLines(all []client.Quota, pathOf func(eggs.InodeID) string) (lines []QuotaLine) {
 	for _, q := range all {
 		at := cmp.Or(pathOf(q.Dir), "directory "+q.Dir.String())

@@ -52,7 +52,7 @@ func (t *findTests) addFlags(f *pflag.FlagSet) {
 	f.Lookup("maxdepth").DefValue = ""
 }
 
-// ExplainReadTimes says how far the access times can be trusted, if a condition needs them.
+// explainReadTimes says how far the access times can be trusted, if a condition needs them.
 func (t *findTests) explainReadTimes(ctx context.Context, o *cli.Options, c *client.Client) error {
 	if !t.readDays.set {
 		return nil

@@ -62,7 +62,7 @@ func (r *undeleteReport) offerEvents(p string, report undelete.Report) {
 	}
 }
 
-// inspect.PrintEvents prints events below a path, each with the command that undoes it.
+// printEvents prints events below a path, each with the command that undoes it.
 func (r *undeleteReport) printEvents(p string, rows []undelete.Event) {
 	var as []string
 	isRenamed := r.tree.Client != nil && !r.asked.DryRun
