@@ -107,5 +107,5 @@ func (o *Options) OnMounts(run func(ctx context.Context, paths []string) error) 
 	}
 }
 
-// MountTable lists the mounts that doctor checks. Tests replace it.
+// MountTable lists this machine's mounts. Tests replace it.
 var MountTable = "/proc/self/mountinfo"

@@ -1,5 +1,7 @@
 package cli
 
+// This file decides what the paths of a command line mean, before the command runs.
+
 import (
 	"cmp"
 	"context"
@@ -29,7 +31,7 @@ func (o *Options) ResolveFirst(parent *cobra.Command) {
 }
 
 // RunResolved runs a command through the mount if that can answer it, so that it prints paths as they were given.
-// Otherwise it runs InCluster with paths in the cluster.
+// Otherwise it runs inCluster with paths in the cluster.
 func (o *Options) RunResolved(cmd *cobra.Command, a []string, inCluster runFunc) error {
 	a = slices.Clone(a)
 	paths := pathsOf(cmd, a)

@@ -1,5 +1,8 @@
 package cli
 
+// This file follows local paths name by name. On a mount it asks the cluster for each name, because the kernel caches
+// the names of directories: what it finds may have been renamed or removed since.
+
 import (
 	"context"
 	"os"

@@ -2,6 +2,8 @@
 // losses, events, clients, and what older nodes lack.
 package inspect
 
+// This file has what the commands do with nodes and clusters of older protocols.
+
 import (
 	"cmp"
 	"context"
