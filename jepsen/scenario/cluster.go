@@ -43,6 +43,7 @@ func StartOf(t *testing.T, bin string, n int, args ...string) *cluster.Cluster {
 // StartBelow starts a cluster in a new folder of parent.
 func StartBelow(t *testing.T, parent string, config cluster.Config) *cluster.Cluster {
 	t.Helper()
+	dependOnSources(t)
 	dir, err := os.MkdirTemp(parent, "eggs-e2e-")
 	require.NoError(t, err)
 	config.Dir = dir

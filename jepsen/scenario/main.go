@@ -12,6 +12,9 @@ import (
 // binaries builds the programs at its first call, and returns their folder. Main sets it.
 var binaries func() string
 
+// dependOnSources calls programs.DependOn for the first test that starts a cluster. Main sets it.
+var dependOnSources func(*testing.T)
+
 // Binaries returns the directory of the binaries under test. They are built once, when the first test needs them.
 func Binaries() string { return binaries() }
 
@@ -25,6 +28,8 @@ func Main(m *testing.M, source string) {
 		exitOnError(err)
 		return dir
 	})
+	var once sync.Once
+	dependOnSources = func(t *testing.T) { once.Do(func() { programs.DependOn(t, source) }) }
 	os.Setenv("EGGS_SETTINGS", os.DevNull) // not the settings of the user who runs the tests
 	code := m.Run()
 	release()

@@ -101,6 +101,7 @@ func TestImportRuleSeesViolation(t *testing.T) {
 		{"cmd/eggs", "eggsfs/cmd/eggs/internal/commands/filecmd", true},
 		{"cmd/eggs/internal/commands/admincmd", "eggsfs/cmd/eggs/internal/commands/filecmd", false},
 		{"jepsen/harness", "eggsfs/internal/node", false},
+		{"jepsen/harness", "eggsfs/jepsen/scenario", false},
 		{"internal/new", "os", false},
 	} {
 		if reason := refusal(c.dir, c.path); (reason == "") != c.allowed {

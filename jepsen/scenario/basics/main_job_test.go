@@ -15,7 +15,6 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"eggsfs/internal/testing/needs"
-	"eggsfs/internal/testing/programs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
@@ -25,7 +24,6 @@ import (
 // TestMainJob: three real nodes store a tree, and return it after one of them is killed. It is the one test of the real
 // programs in make test, so it needs neither root nor another program.
 func TestMainJob(t *testing.T) {
-	programs.DependOn(t, "../../../cmd")
 	source := filepath.Join(t.TempDir(), "tree")
 	require.NoError(t, os.CopyFS(source, sampleTree()))
 	compare := func(t *testing.T, copied string) {
