@@ -26,7 +26,7 @@ import (
 // are paced, or follow an upgrade, a restore or a damaged store. So are the disks' own scrubs.
 var jobCosts = map[string]string{
 	"constant": `watchClocks watchMembers stayEnrolled watchClones disks.watch releaseDisks watchDisks watchReady
-		logWaiting reportDisks watchMinutes watchLinks watchOutages watchStopped`,
+		logWaiting reportDisks watchMinutes watchLinks watchOutages watchStopped retryStopped`,
 	"by changes": "reportUsage tasks.safety.Run collect repair.scheduler.Run",
 	"by files":   "upgradeParity scrub runBackups tasks.searcher.Run recheckDamage",
 }
