@@ -18,6 +18,8 @@ import (
 //     as if it led.
 //   - A new leader takes requests before it has applied everything that its predecessors answered.
 type group struct {
+	turns turns
+
 	w  *World
 	id eggs.GroupID
 

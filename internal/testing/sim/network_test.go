@@ -3,8 +3,10 @@ package sim
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -42,6 +44,25 @@ func TestHolderReusesBuffer(t *testing.T) {
 		copy(data, "later")
 		if got := w.trace.end(1); !strings.Contains(got, `"first"`) {
 			t.Errorf("the request has changed:\n%s", got)
+		}
+	})
+}
+
+// TestTurnsNeverMeet: two proposals of seed 2 drew the same pause, and then raced for their places in the log.
+func TestTurnsNeverMeet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var all turns
+		var woke [2]time.Time
+		var waiters sync.WaitGroup
+		for i := range woke {
+			waiters.Go(func() {
+				all.await(t.Context(), uint64(7+time.Duration(i)*spread))
+				woke[i] = time.Now()
+			})
+		}
+		waiters.Wait()
+		if !woke[0].Before(woke[1]) {
+			t.Errorf("they go on at %v", woke)
 		}
 	})
 }

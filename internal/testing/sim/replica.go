@@ -38,7 +38,7 @@ func (r *replica) Propose(ctx context.Context, data []byte) (any, error) {
 	// Many changes may have waited for the same holder of leases. They go on one after another.
 	arrived, _ := ctx.Value(arrival{}).(time.Duration)
 	turn := g.w.seed.of('q', uint64(g.id), crc64.Checksum(data, table), uint64(g.w.now()), uint64(arrived))
-	if !sleep(ctx, time.Duration(turn%uint64(spread))) {
+	if !g.turns.await(ctx, turn) {
 		return nil, eggs.E("sim.Propose", eggs.Unavailable, "the caller gave up")
 	}
 	g.mu.Lock()
@@ -117,8 +117,7 @@ func (r *replica) apply(p *proposal) (result any) {
 func (g *group) resume(ctx context.Context) bool {
 	now := g.w.now()
 	arrived, is := ctx.Value(arrival{}).(time.Duration)
-	return !is || arrived == now ||
-		sleep(ctx, time.Duration(g.w.seed.of('w', uint64(g.id), uint64(now), uint64(arrived))%uint64(spread)))
+	return !is || arrived == now || g.turns.await(ctx, g.w.seed.of('w', uint64(g.id), uint64(now), uint64(arrived)))
 }
 
 // Read implements raftshard.Group and cdc.Group. Reads that begin at one instant take equally long: a client may ask
@@ -169,10 +168,10 @@ func (r *replica) Leadership(ctx context.Context) (term uint64, since time.Time,
 	if !serving {
 		o.waiting++
 	}
-	turn := time.Duration(o.waiting) * time.Microsecond
+	turn := uint64(time.Duration(o.waiting) * time.Microsecond)
 	r.g.mu.Unlock()
 	if arrived, is := ctx.Value(arrival{}).(time.Duration); is { // several may have got here at one instant
-		turn = time.Duration(r.g.w.seed.of('l', uint64(r.g.id), uint64(arrived)) % uint64(spread))
+		turn = r.g.w.seed.of('l', uint64(r.g.id), uint64(arrived))
 	}
 	if serving {
 		if !r.g.resume(ctx) {
@@ -187,7 +186,7 @@ func (r *replica) Leadership(ctx context.Context) (term uint64, since time.Time,
 	case <-ctx.Done():
 		return 0, time.Time{}, eggs.E("sim.Leadership", eggs.Unavailable, "the caller gave up")
 	}
-	if !sleep(ctx, turn) {
+	if !r.g.turns.await(ctx, turn) {
 		return 0, time.Time{}, eggs.E("sim.Leadership", eggs.Unavailable, "the caller gave up")
 	}
 	return o.term, o.since, nil
