@@ -26,7 +26,7 @@ func (p panickingThinning) Routes() *wire.Routes {
 	return p.Operator.Routes()
 }
 
-// A panic between two passes of early thinning ended the node. Thinning begins anew, after a pause each time.
+// A panic between two passes of early thinning ended the node. Thinning starts again, each time after a pause.
 func TestEarlyThinningSurvivesPanics(t *testing.T) {
 	inBubble(t, memcluster.Policy(0, 0), func(t *testing.T, _ *memcluster.World, c *client.Client) {
 		log := bug.NewLog(io.Discard)

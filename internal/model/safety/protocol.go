@@ -11,7 +11,8 @@ import (
 func CommonProtocol(facts *wire.Facts, without uint64) (lowest uint32) {
 	first := true
 	for _, n := range facts.GetNodes() {
-		if n.Removed || n.Lost || without != 0 && n.Id == without {
+		isLeftOut := without != 0 && n.Id == without
+		if n.Removed || n.Lost || isLeftOut {
 			continue
 		}
 		if first || n.Protocol < lowest {

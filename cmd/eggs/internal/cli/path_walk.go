@@ -188,7 +188,8 @@ func (r *Resolver) locate(ctx context.Context, local string, byName bool) (*loca
 	}
 	inode := directoryInode(local)
 	isRoot := at.Below == "/" || inode == r.Client.Root().Ino()
-	if at.ReadOnly || !r.Own.Includes(strings.Split(at.Addresses, ",")) || byName && !isRoot {
+	mayBeOutdated := byName && !isRoot
+	if at.ReadOnly || !r.Own.Includes(strings.Split(at.Addresses, ",")) || mayBeOutdated {
 		return dir, nil
 	}
 	p, ok := r.pathOf(ctx, path.Join(at.Base, at.Below), inode)
