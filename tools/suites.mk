@@ -232,8 +232,9 @@ bench-disks: $(if $(EGGS_TEST_BIN),,build-main) #- measure the disk time of writ
 bench-grow: #- check that disks fill evenly (FILL_MIB=20480), and measure repair MB/s (under half an hour)
 	$(GO) test -tags grow ./jepsen/scenario/growth -run 'TestMeasure(Fill|Repair)' -count=1 -v -timeout 7200s
 
-bench-raft: #- measure the processor time and memory of three nodes' Raft groups, idle and under load (a minute)
+bench-raft: #- measure the processor time and memory of three nodes' Raft groups, idle and under load, and the share of appends that leave before the leader's write (a minute)
 	$(GO) test ./internal/raft/raftgroup -run '^$$' -bench 'IdleCost|LoadCost' -benchtime 15x
+	$(GO) test ./internal/raft/raftgroup -run '^$$' -bench AppendOrder -benchtime 5000x
 
 bench-leases: #- check that none of HOLDERS (1000) clients with a lease on one directory misses a change (2 minutes)
 	$(GO) test -tags grow ./jepsen/scenario/growth -run TestMeasureHolders -count=1 -v -timeout 600s

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // The cost of one committed entry and of one linearizable read: three hosts in
@@ -37,8 +39,52 @@ func BenchmarkGroup(b *testing.B) {
 	}
 }
 
-func benchGroup(b *testing.B, callers, groups int, f func(*Group) error) {
-	c := &testCluster{t: &testing.T{}, tb: b, net: newNetwork(nil)}
+// BenchmarkAppendOrder reports the share of single commits in which the leader begins to send the entry to both
+// followers before it writes its own log.
+func BenchmarkAppendOrder(b *testing.B) {
+	var writes [4]atomic.Int64 // that have begun, by the node that has dialed
+	c := startBenchCluster(b, 1, func(cfg *Config) {
+		dial := cfg.Dial
+		cfg.Dial = func(ctx context.Context, to eggs.NodeID) (net.Conn, error) {
+			conn, err := dial(ctx, to)
+			if err != nil {
+				return nil, err
+			}
+			return countedConn{conn, &writes[cfg.Node]}, nil
+		}
+	})
+	leader := c.leader(0)
+	var atSync atomic.Int64
+	leader.host.BeforeSync(func() { atSync.Store(writes[leader.id].Load()) })
+	sentFirst := 0
+	for b.Loop() {
+		before := writes[leader.id].Load()
+		_, err := leader.host.Group(0).Propose(context.Background(), make([]byte, 200))
+		require.NoError(b, err)
+		if atSync.Load() >= before+2 {
+			sentFirst++
+		}
+	}
+	b.ReportMetric(100*float64(sentFirst)/float64(b.N), "%-sent-first")
+	for _, x := range c.nodes {
+		x.stop()
+	}
+}
+
+// countedConn counts the writes that have begun.
+type countedConn struct {
+	net.Conn
+	writes *atomic.Int64
+}
+
+func (c countedConn) Write(p []byte) (int, error) {
+	c.writes.Add(1)
+	return c.Conn.Write(p)
+}
+
+// startBenchCluster starts three nodes on loopback. The caller stops them.
+func startBenchCluster(b *testing.B, groups int, tune func(*Config)) *testCluster {
+	c := &testCluster{t: &testing.T{}, tb: b, net: newNetwork(nil), tune: tune}
 	for g := range groups {
 		c.groups = append(c.groups, eggs.GroupID(g))
 	}
@@ -48,6 +94,11 @@ func benchGroup(b *testing.B, callers, groups int, f func(*Group) error) {
 	c.startAll()
 	c.begin()
 	c.writable()
+	return c
+}
+
+func benchGroup(b *testing.B, callers, groups int, f func(*Group) error) {
+	c := startBenchCluster(b, groups, nil)
 	leaders := make([]*Group, groups)
 	for i, g := range c.groups {
 		leaders[i] = c.leader(g).host.Group(g)

@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"context"
 	"errors"
+	"net"
 	"sync"
 	"testing"
 	"time"
@@ -24,7 +25,10 @@ type earlyTest struct {
 func newEarlyTest(t *testing.T) *earlyTest {
 	h := &Host{start: time.Now(), peers: map[eggs.NodeID]*peer{}}
 	p := newPeer(h, 2)
-	p.link = &link{peer: p, out: newOutbox(nil, &h.counters), calls: map[uint64]*call{}}
+	near, _ := net.Pipe()
+	p.link = &link{peer: p, out: newOutbox(near, &h.counters), calls: map[uint64]*call{}}
+	go p.link.out.run()
+	t.Cleanup(p.link.out.close)
 	h.peers[2] = p
 	g := &Group{host: h, done: make(chan struct{})}
 	pipe, err := (&transport{host: h, group: g}).AppendEntriesPipeline(serverID(2), "")

@@ -25,6 +25,7 @@ type outbox struct {
 	buf     []byte
 	spare   []byte // the buffer of the last write
 	writing bool   // a goroutine is in conn.Write, and will wake run if buf is not empty afterwards
+	writes  uint64 // counts the writes that have begun
 	closed  bool
 
 	wake chan struct{} // holds one: there is something in buf, or the end
@@ -83,6 +84,19 @@ func (o *outbox) wakeWriter() {
 	}
 }
 
+// awaitWrite waits until the write of the queued frames begins. It never waits for the network: if an earlier write is
+// still in progress, it returns at once.
+func (o *outbox) awaitWrite() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.writing || len(o.buf) == 0 {
+		return
+	}
+	for before := o.writes; o.writes == before && !o.closed; {
+		o.notFull.Wait()
+	}
+}
+
 // run writes until close or a failed write, which closes.
 func (o *outbox) run() {
 	for range o.wake {
@@ -103,6 +117,7 @@ func (o *outbox) flush() bool {
 	}
 	b := o.buf
 	o.buf, o.spare, o.writing = o.spare[:0], nil, true
+	o.writes++
 	o.notFull.Broadcast()
 	o.mu.Unlock()
 	if _, err := o.conn.Write(b); err != nil {

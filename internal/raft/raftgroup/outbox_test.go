@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"bufio"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -37,5 +38,29 @@ func TestOutboxWrite(t *testing.T) {
 		if synctest.Wait(); stats.writes.Load() != 2 {
 			t.Errorf("%d writes, want 2", stats.writes.Load())
 		}
+	})
+}
+
+// awaitWrite returns once the write of its frame has begun, and never waits for a peer that does not read.
+func TestOutboxAwaitWrite(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		near, _ := net.Pipe()
+		o := newOutbox(near, &counters{})
+		defer o.close()
+		var returned atomic.Bool
+		require.NoError(t, o.put(frameDone, 0, 1, false, nil))
+		go func() {
+			o.awaitWrite()
+			returned.Store(true)
+		}()
+		if synctest.Wait(); returned.Load() {
+			t.Fatal("it has returned before the write")
+		}
+		go o.run()
+		if synctest.Wait(); !returned.Load() {
+			t.Fatal("it waits for the peer")
+		}
+		require.NoError(t, o.put(frameDone, 0, 2, false, nil))
+		o.awaitWrite() // behind the blocked write
 	})
 }

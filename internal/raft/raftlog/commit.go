@@ -94,7 +94,7 @@ func (l *Log) take() []*writeRequest {
 // commitNext commits the writes that wait, whichever groups they are of. It returns true if more wait by then.
 // Otherwise the caller is no longer the committer.
 func (l *Log) commitNext() (more bool) {
-	runtime.Gosched() // lets groups that are about to append share this commit, and early appends leave before it
+	runtime.Gosched() // lets groups that are about to append share this commit
 	batch := l.take()
 	l.latency.begin()
 	err := l.perform(batch)
