@@ -170,9 +170,8 @@ func measure(ctx context.Context, s system, lists [][]item, do func(f item, buff
 		return nil, err
 	}
 	seconds, all := time.Since(begin).Seconds(), slices.Concat(took...)
-	slices.Sort(all)
 	r := others.since(s, ticks(self)-own, len(all))
-	r.Rate, r.P50, r.P99 = float64(len(all))/seconds, median(all), all[len(all)*99/100]
+	r.setRate(all, seconds)
 	return []result{r}, nil
 }
 

@@ -3,9 +3,10 @@
 // networks and disks run it.
 //
 // Rates are taken by `eggs bench`, as a process of its own, whatever the file system; those of data sets by this
-// process. Jobs are the commands that people use, such as tar and git. CPU is counted for the client, which is the
-// calling program and its mount, and for the servers. A measurement that fails becomes a row that says why, and the
-// others go on. All processes end with the run, and their data is removed.
+// process, and those of a shared directory by four copies of it. Jobs are the commands that people use, such as tar and
+// git. CPU is counted for the client, which is the calling program and its mount, and for the servers. A measurement
+// that fails becomes a row that says why, and the others go on. All processes end with the run, and their data is
+// removed.
 //
 // No target is a speed of one machine. This build, a baseline and other file systems take turns (turns.go), and the
 // targets are ratios between them (targets.go). The table shows the median of the trials.

@@ -17,8 +17,8 @@ const (
 
 // Parts by where they run. Those that move many bytes get no delay, since its copies would take the servers' CPU time.
 var (
-	inHome = []string{"mount", "list", "jobs", "walks", "dataset"}
-	onLAN  = []string{"mount", "list", "jobs", "walks"}
+	inHome = []string{"mount", "shared", "list", "jobs", "listing", "walks", "dataset"}
+	onLAN  = []string{"mount", "shared", "list", "jobs", "listing", "walks"}
 )
 
 // makeHome runs the commands of docs/guide/install.md.

@@ -31,7 +31,7 @@ type running struct {
 // hosts lists the file systems in the order in which they are measured. Loopback's usual timeouts let the kernel
 // answer for a second without asking.
 func (e *env) hosts() []host {
-	all := []string{"mount", "list", "jobs", "walks", "dataset", "large", "writers"}
+	all := []string{"mount", "shared", "list", "jobs", "listing", "walks", "dataset", "large", "writers"}
 	few := []string{"mount", "jobs", "large"}
 	return []host{
 		{"library", "library", "", []string{"list", "large"}, e.eggsLibrary},
@@ -45,6 +45,11 @@ func (e *env) hosts() []host {
 			"direct", "mount, direct_io", "",
 			[]string{"large"},
 			e.eggsMount("direct", "mount, direct_io:", "--direct-io"),
+		},
+		{
+			"stale", "mount, file timeout", "--file-timeout 1s: attributes may be as stale as JuiceFS's by default",
+			[]string{"listing"},
+			e.eggsMount("stale", "mount, file timeout:", "--file-timeout", "1s"),
 		},
 		{"loopback", "loopback", "", few, e.loopback("loopback", "loopback:", time.Second)},
 		{

@@ -165,12 +165,7 @@ func tasks(s *source, dir string) []task {
 		}
 		return nil
 	}
-	listed := func(out []byte) error {
-		if n := int64(bytes.Count(out, []byte(".txt\n"))); n != s.tree.files {
-			return fmt.Errorf("ls has listed %d files of %d", n, s.tree.files)
-		}
-		return nil
-	}
+	listed := listsFiles(".txt", s.tree.files)
 	copied, links := filepath.Join(dir, "copy"), filepath.Join(dir, "links")
 	all := []task{
 		{key: "tar", label: "tar x", args: []string{"tar", "xf", s.archive, "-C", dir}},
@@ -196,6 +191,16 @@ func tasks(s *source, dir string) []task {
 		all[i].size = cmp.Or(all[i].size, s.tree)
 	}
 	return all
+}
+
+// listsFiles returns a check that ls has listed so many names with an extension.
+func listsFiles(extension string, want int64) func([]byte) error {
+	return func(out []byte) error {
+		if n := int64(bytes.Count(out, []byte(extension+"\n"))); n != want {
+			return fmt.Errorf("ls has listed %d files of %d", n, want)
+		}
+		return nil
+	}
 }
 
 // afterUnmount lets the leases of the previous mount expire. A cold task would otherwise measure mostly that wait.

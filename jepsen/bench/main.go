@@ -30,14 +30,15 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
   --trials N     trials of each measurement; the median is shown (BENCH_TRIALS, default 5, with --short 1). With 5 or
                  more, a part that shows a regression gets 6 further trials
   --tree N       files in the tree of the jobs, a multiple of 10 (BENCH_TREE, default 600, with --short 300)
-  --parts LIST   only these (BENCH_PARTS): start,idle,library,metrics,mount,list,jobs,walks,dataset,large,writers,
-                 cache,slow,failover, and on request s3, whose systems are eggss3, minio, versitygw and seaweeds3
+  --parts LIST   only these (BENCH_PARTS): start,idle,library,metrics,mount,shared,list,jobs,listing,walks,dataset,
+                 large,writers,cache,slow,failover, and on request s3, whose systems are eggss3, minio, versitygw and
+                 seaweeds3
   --systems LIST the file systems that the parts from mount to writers compare (BENCH_SYSTEMS):
-                 library,mount,behind,direct,loopback,plain, and seaweedfs,juicefs,writeback,cephfs (by default only
-                 for dataset). behind and direct are mounts with --write-behind and --direct-io, and writeback is
-                 JuiceFS with --writeback
-  --peers        the same as --parts mount,list,jobs,dataset,large,writers
-                 --systems mount,behind,direct,loopback,seaweedfs,juicefs,writeback,cephfs
+                 library,mount,behind,direct,stale,loopback,plain, and seaweedfs,juicefs,writeback,cephfs (by default
+                 only for dataset). behind, direct and stale are mounts with --write-behind, --direct-io and
+                 --file-timeout 1s, and writeback is JuiceFS with --writeback
+  --peers        the same as --parts mount,shared,list,jobs,listing,dataset,large,writers
+                 --systems mount,behind,direct,stale,loopback,seaweedfs,juicefs,writeback,cephfs
   --million      instead: 1,000,000 files (BENCH_FILES) against 10,000
   --networks     instead: shaped links, in one trial and as root. The parts are streams,column,small,overload.
                  The first three compare the systems tcp,mount,seaweedfs,cephfs
@@ -46,7 +47,7 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
                  flashlog,seaweedfs,cephfs
 
 The parts from mount to cache need root: servers and clients are on different hosts, so blocks use TLS. From mount to
-dataset, mounts work in a changeable home with a quota. A round trip takes about 0.4 ms in mount, list and jobs, and
+dataset, mounts work in a changeable home with a quota. A round trip takes about 0.4 ms from mount to listing, and
 5 ms in walks.
 
 weed, juicefs, redis-server, minio, versitygw, ceph, ceph-mon, ceph-osd, ceph-mds and ceph-fuse are taken from PATH, or
@@ -90,6 +91,13 @@ func run(args []string) int {
 	}
 	if len(args) == 4 && args[0] == "loopback" { // started by this program
 		if err := serveLoopback(args[1], args[2], args[3]); err != nil {
+			fmt.Fprintln(os.Stderr, "bench:", err)
+			return 1
+		}
+		return 0
+	}
+	if len(args) == 1 && args[0] == "rank" { // likewise
+		if err := serveRank(os.Stdin, os.Stdout); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			return 1
 		}
@@ -167,13 +175,14 @@ func run(args []string) int {
 // choose notes which parts and systems are measured. Both are lists of names, "" for the usual ones.
 func (e *env) choose(parts, systems string, peers bool) error {
 	all := []string{
-		"start", "idle", "library", "metrics", "mount", "list", "jobs", "walks", "dataset", "large", "writers",
-		"cache", "slow", "failover",
+		"start", "idle", "library", "metrics", "mount", "shared", "list", "jobs", "listing", "walks", "dataset",
+		"large", "writers", "cache", "slow", "failover",
 	}
-	e.parts, e.systems = slices.Clone(all), []string{"library", "mount", "behind", "direct", "loopback", "plain"}
+	e.parts = slices.Clone(all)
+	e.systems = []string{"library", "mount", "behind", "direct", "stale", "loopback", "plain"}
 	if peers {
-		e.parts = []string{"mount", "list", "jobs", "dataset", "large", "writers"}
-		e.systems = append([]string{"mount", "behind", "direct", "loopback"}, peerSystems...)
+		e.parts = []string{"mount", "shared", "list", "jobs", "listing", "dataset", "large", "writers"}
+		e.systems = append([]string{"mount", "behind", "direct", "stale", "loopback"}, peerSystems...)
 	}
 	if parts != "" {
 		e.parts = strings.Split(parts, ",")
@@ -236,8 +245,10 @@ func (e *env) all(ctx context.Context, baseline string) error {
 	e.againstBaseline(ctx, "library", "Client library", e.trials, e.library)
 	e.part(ctx, "metrics", "Metrics", e.metrics)
 	e.compare(ctx, "mount", "Small files in a folder", e.files)
+	e.compare(ctx, "shared", "Four processes on two mounts in one directory", e.shared)
 	e.compare(ctx, "list", "Directories of 10,000 entries; cold lookups", e.lists)
 	e.compare(ctx, "jobs", "What people do all day", e.jobs)
+	e.compare(ctx, "listing", "A cold listing of a tree", e.listing)
 	e.compare(ctx, "walks", "Walks at a round trip of 5 ms", e.walks)
 	e.compare(ctx, "dataset", "Data sets", e.dataset)
 	e.compare(ctx, "large", fmt.Sprintf("Large files, %d MiB in all", e.largeSum()), e.large)

@@ -186,7 +186,8 @@ func TestRows(t *testing.T) {
 // TestTargetsHaveRows: a target whose key no row can have would never be judged, so keys are made of known parts.
 func TestTargetsHaveRows(t *testing.T) {
 	systems := []string{
-		"start", "idle", "library", "mount", "behind", "direct", "plain", "juicefs", "writeback", "seaweedfs", "failover", "large", "slow", "cached", "metrics",
+		"start", "idle", "library", "mount", "behind", "direct", "stale", "plain", "juicefs", "writeback", "seaweedfs",
+		"failover", "large", "slow", "cached", "metrics",
 	}
 	for _, target := range targets {
 		for _, key := range []string{target.Key, target.Of, target.Or} {

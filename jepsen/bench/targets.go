@@ -83,15 +83,15 @@ func baselineTargets() (all []Target) {
 	add("≥", 1/timeTolerance, slices.Concat(ratesOfLibrary, ratesOfMounts,
 		keys(mounts, "20k.1.put", "20k.8.put", "110k.1.put", "1m.1.put"),
 		keys(mount, "110k.1.get", "110k.8.get", "1m.1.get", "1m.8.get", "large.1.random", "large.4.random"),
-		keys(mount, "cold.1.stat", "cold.16.stat"))...)
+		keys(mount, "cold.1.stat", "cold.16.stat", "shared.create", "shared.get", "shared.unlink"))...)
 	add("≤", timeTolerance, slices.Concat(jobs, keys(mounts, "jobs.chmod", "jobs.link"))...)
 
 	// These take a fraction of a second, or depend on chance.
 	add("≥", 1/eventTolerance, "library.half.list", "library.files.list", "mount.half.names", "mount.files.names",
-		"mount.large.1.reread")
+		"mount.large.1.reread", "mount.shared.stat")
 	add("≤", eventTolerance, "start.one.first", "start.one.again", "start.three.again.writable", "idle.cpu",
 		"failover.SIGKILL:median", "failover.mount:median", "failover.mounts:median")
-	add("≤", eventTolerance, keys(mount, "jobs.walk.wide", "jobs.walk.bushy", "jobs.walk.chunks")...)
+	add("≤", eventTolerance, keys(mount, "jobs.walk.wide", "jobs.walk.bushy", "jobs.walk.chunks", "jobs.listing")...)
 
 	return append(all, Target{
 		Key: "mount.writers:spilled", Op: "≤", Times: 1, Limit: spillSlackMiB, Baseline: true, Label: "baseline",
@@ -113,8 +113,9 @@ func peerTargets() (all []Target) {
 		juice("≤", 1, system, peer, "jobs.tar", "jobs.clone", "jobs.chmod")
 	}
 	juice("≥", 1, "mount", "juicefs", "1k.16.create", "1k.16.unlink", "fsync.1.put", "fsync.8.put", "large.1.write",
-		"writers.write")
+		"writers.write", "shared.create")
 	juice("≤", 1, "mount", "juicefs", "jobs.link", "jobs.ls")
+	juice("≤", 1, "stale", "juicefs", "jobs.listing")
 	juice("≤", 1/0.9, "mount", "juicefs", "jobs.lslinks")
 	for _, row := range []string{"110k.1.get", "110k.8.get", "stream.read", "large.1.read"} {
 		all = append(all, Target{

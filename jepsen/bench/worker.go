@@ -43,6 +43,12 @@ type result struct {
 	CPUByPID map[int]float64 `json:"cpu_ms_each_by_pid"` // the parts of CPU that are not the caller's
 }
 
+// setRate sets the rate and the latencies from the milliseconds of each operation, which it sorts, and the time of all.
+func (r *result) setRate(took []float64, seconds float64) {
+	slices.Sort(took)
+	r.Rate, r.P50, r.P99 = float64(len(took))/seconds, median(took), took[len(took)*99/100]
+}
+
 // serversCPU is the part of CPU that is neither the caller's nor that of the mount with the process daemon.
 func (r result) serversCPU(daemon int) (ms float64) {
 	for pid, used := range r.CPUByPID {
