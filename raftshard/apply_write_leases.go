@@ -221,8 +221,8 @@ func (s lessor) rank(l *writeLease, begun int64, others []*writeLease, out *wire
 	out.Outranked = latest > l.Begun
 }
 
-// checkLink is the fence. It returns the lease of a link if that is recorded.
-func (s lessor) checkLink(p *dirEntry, v *wire.LinkFile) (*writeLease, error) {
+// checkLink is the fence. It returns the lease of a link if that is recorded. version is the file that is linked.
+func (s lessor) checkLink(p *dirEntry, v *wire.LinkFile, version uint64) (*writeLease, error) {
 	tx, client := s.a.tx, s.a.req.Client
 	switch {
 	case !s.known():
@@ -231,6 +231,8 @@ func (s lessor) checkLink(p *dirEntry, v *wire.LinkFile) (*writeLease, error) {
 		return nil, checkDelegation(tx, p.dir, p.name, client)
 	case v.Lease.GetNumber() == 0:
 		return nil, nil
+	case v.Lease.Takes && s.a.version() >= wire.LinkTakesLeaseVersion:
+		return s.take(p, v, version)
 	}
 	var l *writeLease
 	d := s.a.m.delegates.get(tx, p.dir)
@@ -248,6 +250,30 @@ func (s lessor) checkLink(p *dirEntry, v *wire.LinkFile) (*writeLease, error) {
 		return nil, nil
 	}
 	return nil, p.fail(eggs.Conflict, "the write lease has ended")
+}
+
+// take records the lease that the first link of a changeable file asks for. It recalls nothing: after a refusal the
+// client asks for the lease by a Register, which does.
+func (s lessor) take(p *dirEntry, v *wire.LinkFile, version uint64) (*writeLease, error) {
+	tx, client := s.a.tx, s.a.req.Client
+	l := &writeLease{dir: p.dir, client: client, WriteLease: &wire.WriteLease{
+		Number: v.Lease.Number, Kind: writelease.Changeable, Name: p.name, File: cmp.Or(v.Lease.First, version),
+		Version: version, Rights: writelease.All.Wire(), Update: 1,
+	}}
+	r, gone := registrar(s).existing(&wire.RegistrationId{Dir: v.Dir, Client: client, Number: v.Lease.Registration})
+	hasRoom := gone == nil && r.rec.Leases < writelease.MaxLeases
+	isNew := v.IfAbsent && loadWriteLease(tx, p.dir, client, l.Number) == nil
+	leases := findWriteLeases(tx, p.dir, leasesOnName(p.dir, p.name), leasesOnFile(p.dir, l.File))
+	contended := checkDelegation(tx, p.dir, p.name, client) != nil ||
+		slices.ContainsFunc(leases, func(x *writeLease) bool { return x.client != client })
+	if !hasRoom || !isNew || contended {
+		return nil, p.fail(eggs.Conflict, "the link cannot take the write lease")
+	}
+	s.put(l)
+	s.index(l)
+	r.rec.Leases++
+	registrar(s).put(r)
+	return l, nil
 }
 
 // linked moves the leases of a file to the version that a link has published, and ends the replacements that began

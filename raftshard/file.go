@@ -199,7 +199,7 @@ func (l linker) current(v *wire.LinkFile) (replaced uint64, err error) {
 	if err := a.checkReplaced(p, old, v.Replaces); err != nil {
 		return 0, err
 	}
-	lease, err := lessor{a}.checkLink(p, v)
+	lease, err := lessor{a}.checkLink(p, v, l.edge.Target)
 	if err != nil {
 		return 0, err
 	}

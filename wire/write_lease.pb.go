@@ -759,12 +759,15 @@ func (x *WriteRefusal) GetKind() uint32 {
 // LinkLease names the lease under which a file is linked. The link fails with Conflict if that has ended, or is
 // superseded. With number 0 the file is unrelated to the one that it replaces.
 type LinkLease struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Registration  uint64                 `protobuf:"varint,1,opt,name=registration,proto3" json:"registration,omitempty"`
-	Number        uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	First         uint64                 `protobuf:"fixed64,3,opt,name=first,proto3" json:"first,omitempty"`                   // of a changeable file
-	InPlace       bool                   `protobuf:"varint,4,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"` // a write-once file has content, and is no replacement
-	Deferred      bool                   `protobuf:"varint,5,opt,name=deferred,proto3" json:"deferred,omitempty"`              // write-behind has acknowledged the link, so it does not fail for its lease
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Registration uint64                 `protobuf:"varint,1,opt,name=registration,proto3" json:"registration,omitempty"`
+	Number       uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	First        uint64                 `protobuf:"fixed64,3,opt,name=first,proto3" json:"first,omitempty"`                   // of a changeable file
+	InPlace      bool                   `protobuf:"varint,4,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"` // a write-once file has content, and is no replacement
+	Deferred     bool                   `protobuf:"varint,5,opt,name=deferred,proto3" json:"deferred,omitempty"`              // write-behind has acknowledged the link, so it does not fail for its lease
+	// The link creates the lease, with all rights on the new changeable file first. It fails with Conflict unless it has
+	// if_absent, the registration exists, and no other client has the delegation or creates the name. Since version 31.
+	Takes         bool `protobuf:"varint,6,opt,name=takes,proto3" json:"takes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -830,6 +833,13 @@ func (x *LinkLease) GetInPlace() bool {
 func (x *LinkLease) GetDeferred() bool {
 	if x != nil {
 		return x.Deferred
+	}
+	return false
+}
+
+func (x *LinkLease) GetTakes() bool {
+	if x != nil {
+		return x.Takes
 	}
 	return false
 }
@@ -902,13 +912,14 @@ const file_wire_write_lease_proto_rawDesc = "" +
 	"\x06update\x18\x05 \x01(\x04R\x06update\"R\n" +
 	"\fWriteRefusal\x12.\n" +
 	"\x06recall\x18\x01 \x01(\v2\x16.eggs.wire.WriteRecallR\x06recall\x12\x12\n" +
-	"\x04kind\x18\x02 \x01(\rR\x04kind\"\x94\x01\n" +
+	"\x04kind\x18\x02 \x01(\rR\x04kind\"\xaa\x01\n" +
 	"\tLinkLease\x12\"\n" +
 	"\fregistration\x18\x01 \x01(\x04R\fregistration\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x06R\x05first\x12\x19\n" +
 	"\bin_place\x18\x04 \x01(\bR\ainPlace\x12\x1a\n" +
-	"\bdeferred\x18\x05 \x01(\bR\bdeferred*\xa6\x01\n" +
+	"\bdeferred\x18\x05 \x01(\bR\bdeferred\x12\x14\n" +
+	"\x05takes\x18\x06 \x01(\bR\x05takes*\xa6\x01\n" +
 	"\tWriteMode\x12\x13\n" +
 	"\x0fWRITE_MODE_NONE\x10\x00\x12\x13\n" +
 	"\x0fWRITE_MODE_READ\x10\x01\x12\x14\n" +

@@ -608,6 +608,16 @@ func (m *LinkLease) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Takes {
+		i--
+		if m.Takes {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Deferred {
 		i--
 		if m.Deferred {
@@ -882,6 +892,9 @@ func (m *LinkLease) SizeVT() (n int) {
 		n += 2
 	}
 	if m.Deferred {
+		n += 2
+	}
+	if m.Takes {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -2326,6 +2339,26 @@ func (m *LinkLease) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Deferred = bool(v != 0)
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Takes", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Takes = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -41,6 +41,8 @@ func (l *Lease) Restrict(q writelease.Request, until int64) {
 func (t *Table) noticeLease(d *directory, r *wire.WriteRecall) {
 	l := d.leases.open[r.Lease]
 	switch {
+	case l == nil && r.Request != nil:
+		d.endUnknownLease(r.Lease)
 	case l == nil:
 	case r.Request == nil:
 		if l.request != nil && !l.request.done && l.sent > 0 {

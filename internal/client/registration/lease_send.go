@@ -243,15 +243,19 @@ func (t *Table) sendLeaseUpdates(d *directory) {
 func (d *directory) forgetLeases() {
 	s := &d.leases
 	s.ended, s.refusals = nil, nil
-	for number, l := range s.open {
-		if l.reg == nil && !l.state.Lost { // it goes to the next registration
-			continue
+	for _, l := range s.open {
+		if l.reg != nil || l.state.Lost { // any other goes to the next registration
+			l.forget()
 		}
-		if !l.state.Lost && l.holder != nil {
-			go l.holder.Lost()
-		}
-		l.state.Lost, l.state.Rights = true, writelease.Rights{}
-		delete(s.open, number)
-		delete(s.changed, l)
 	}
+}
+
+// forget ends a lease that the shard no longer has. mu is held.
+func (l *Lease) forget() {
+	if !l.state.Lost && l.holder != nil {
+		go l.holder.Lost()
+	}
+	l.state.Lost, l.state.Rights = true, writelease.Rights{}
+	delete(l.d.leases.open, l.number)
+	delete(l.d.leases.changed, l)
 }

@@ -68,7 +68,7 @@ var Mounts = []patch.Patch{
 	},
 	{
 		Name: "create-announces-nothing", // other mounts do not find a changeable file that was created with O_RDWR
-		Cuts: patch.Replace("internal/mount/vfs/start.go", "&& by.h.announces() {", "&& by.h.announces() && !OFF {"),
+		Cuts: patch.Replace("internal/mount/vfs/start.go", "&& by.h.announces() &&", "&& by.h.announces() && !OFF &&"),
 	},
 	{
 		Name: "evicted-writer-publishes", // an evicted mount overwrites what another one has written since
