@@ -23,6 +23,8 @@ type access struct {
 	off, end int64 // both are the new size for accessResize and accessExtend
 	by       origin
 	pages    pagecache.Range // that the kernel may keep locked until the request is answered
+	// located may be nil. It receives the file's own version if the access looks that up.
+	located *client.Attr
 }
 
 type accessKind uint8

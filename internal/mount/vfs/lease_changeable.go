@@ -35,7 +35,7 @@ func (f *changeable) checkLease(ctx context.Context, a access) (*writelease.Requ
 		case !s.Trusted && !f.state.unpublished(): // later changes rely on the fence instead
 			_, err = f.lease.Refresh(ctx, false)
 		case s.Behind && f.needsNewest(a, q):
-			err = f.catchUpToLease(ctx)
+			err = f.catchUpToLease(ctx, a)
 		case s.Unlocated:
 			_, err = f.locateLeased(ctx)
 		case f.changes.Full() && f.state.unpublished() && !s.Rights.IsAll() && f.lease.Is(leasing.InPlace):
@@ -129,7 +129,7 @@ func (f *changeable) beginAccess(ctx context.Context, a access, q writelease.Req
 	case q.Mode == writelease.Replace && a.empties():
 		if !alone { // the truncation is of the version that is the newest now
 			f.lease.CaughtUp(false)
-			if err := f.catchUpToLease(ctx); err != nil {
+			if err := f.catchUpToLease(ctx, a); err != nil {
 				return err
 			}
 		}
@@ -163,14 +163,18 @@ func (f *changeable) locateLeased(ctx context.Context) (*client.Attr, error) {
 
 // catchUpToLease moves the content to the newest version. The kernel's pages stay: those of bytes that other holders
 // have changed were dropped when the mount gave these up. io is held.
-func (f *changeable) catchUpToLease(ctx context.Context) error {
+func (f *changeable) catchUpToLease(ctx context.Context, a access) error {
 	newest, err := f.locateLeased(ctx)
 	if err != nil {
 		return err
 	}
 	defer f.pages.KeepLeased()()
 	switch {
-	case !isRegular(newest) || newest.ID == f.id:
+	case !isRegular(newest):
+	case newest.ID == f.id:
+		if a.located != nil {
+			*a.located = *newest
+		}
 	case f.isPlaceholder():
 		_, err = f.resolvePlaceholder(ctx)
 	case !f.mayAdopt(newest):

@@ -29,7 +29,7 @@ func runShared(t *testing.T, protocol uint32, test func(a, b *testFS)) {
 }
 
 // TestRequestsOfSharedCreate counts what a new file costs until its close. Its only queries are the lookup of its name,
-// and with O_RDWR the check of set-id bits before its first write.
+// and with O_RDWR one more before its first write.
 func TestRequestsOfSharedCreate(t *testing.T) {
 	for _, c := range []struct {
 		protocol, flags  uint32
