@@ -1,6 +1,6 @@
 // Package jepsen tests the real binaries from outside. It starts nodes and mounts, injects faults, and checks that
-// EggsFS still does what it promises. The fault harness uses the binaries and the client library, and no other product
-// code.
+// EggsFS still does what it promises. The fault harness uses the binaries, the public Go packages, and a few libraries
+// such as internal/procs. It imports no code of the servers or the mount.
 //
 // A scenario is a test with one story, or one kind of fault. Package scenario has their helpers, and below it is a
 // package for each subject:
