@@ -34,10 +34,14 @@ func (c sizedCluster) rebuild(lost int, blockSize int64) string {
 	}
 }
 
-// TestSizingGuide: the guide's costs are the measured ones, and its rebuild times follow from the disks' charges.
+// TestSizingGuide: the reference's costs are the measured ones, and the guide's rebuild times follow from the disks'
+// charges.
 func TestSizingGuide(t *testing.T) {
 	guide, err := os.ReadFile("../../../docs/guide/sizing.md")
 	require.NoError(t, err)
+	reference, err := os.ReadFile("../../../docs/reference/repair.md")
+	require.NoError(t, err)
+	pages := string(guide) + string(reference)
 	small, medium, large := sizedCluster{4, 4, 12e12, 4}, sizedCluster{12, 16, 20e12, 4}, sizedCluster{120, 36, 20e12, 10}
 	rows := map[string][]string{}
 	add := func(row, cell string) { rows[row] = append(rows[row], cell) }
@@ -57,8 +61,8 @@ func TestSizingGuide(t *testing.T) {
 		}
 	}
 	for name, cells := range rows {
-		if row := "| " + name + " | " + strings.Join(cells, " | ") + " |"; !strings.Contains(string(guide), row) {
-			t.Errorf("the guide lacks this row:\n%s", row)
+		if row := "| " + name + " | " + strings.Join(cells, " | ") + " |"; !strings.Contains(pages, row) {
+			t.Errorf("the docs lack this row:\n%s", row)
 		}
 	}
 }

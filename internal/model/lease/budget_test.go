@@ -57,7 +57,7 @@ func heapBytes() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// TestBudgetBoundsMemory: docs/guide/sizing.md states the budget as the memory of leases.
+// TestBudgetBoundsMemory: docs/reference/node.md states the budget as the memory of leases.
 func TestBudgetBoundsMemory(t *testing.T) {
 	for _, c := range []struct{ holders, dirs uint64 }{{1, 200_000}, {50, 25_000}, {500, 2500}} {
 		before, b := heapBytes(), NewBudget(MinBudget)
