@@ -7,7 +7,8 @@
 //     up to the next command are its whole output.
 //   - "…" matches any text within a line. On a line of its own, it matches any number of lines.
 //   - A command must succeed, unless it ends with "# fails".
-//   - "bin/eggs dev" runs in the first terminal, after Ctrl-C of its predecessor. A "text" block is further output of
-//     that terminal. All other commands share one shell.
+//   - The test begins without programs. "make" adds those that the Makefile builds for its targets.
+//   - "make cluster" and "bin/eggs dev" run in the first terminal, after Ctrl-C of their predecessor. A "text" block is
+//     further output of that terminal. All other commands share one shell.
 //   - "eggs status" is repeated until its output matches, since the cluster's health changes in the background.
 package tutorial

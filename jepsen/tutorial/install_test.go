@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"regexp"
 	"testing"
 	"time"
 
@@ -18,8 +19,14 @@ func TestInstallAndRestore(t *testing.T) {
 	needs.Nodes(t)
 	needs.Root(t)
 	needs.Programs(t, "bash", "ip", "unshare", "setpriv")
-	bin, err := buildPrograms()
+	guide, err := os.ReadFile("../../docs/guide/install.md")
 	require.NoError(t, err)
+	build := regexp.MustCompile(`(?m)^    make (.*)$`).FindSubmatch(guide)
+	if build == nil {
+		t.Fatal("the guide has no make command")
+	}
+	bin := t.TempDir()
+	installPrograms(t, recipe(t, string(build[1])), bin)
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child",

@@ -48,22 +48,38 @@ type session struct {
 	output *os.File
 }
 
-// newSession moves the test's goroutine to a new network namespace. Only that goroutine may use the session.
+// newSession returns a session that has the programs of `make cluster`.
 func newSession(t *testing.T) *session {
+	t.Helper()
+	s := newSessionWithoutPrograms(t)
+	s.build("cluster")
+	return s
+}
+
+// newSessionWithoutPrograms moves the test's goroutine to a new network namespace. Only that goroutine may use the
+// session.
+func newSessionWithoutPrograms(t *testing.T) *session {
 	t.Helper()
 	needs.Nodes(t)
 	needs.Mount(t)
 	needs.Programs(t, "bash", "ip")
-	bin, err := buildPrograms()
+	_, err := buildPrograms() // while the test can still download modules
 	require.NoError(t, err)
 	s := &session{t: t, dir: t.TempDir()}
-	require.NoError(t, os.Symlink(bin, filepath.Join(s.dir, "bin")))
 	runtime.LockOSThread() // never unlocked, so no other goroutine gets this thread
 	require.NoError(t, syscall.Unshare(syscall.CLONE_NEWNET))
 	t.Cleanup(s.interrupt)
 	s.startShell()
 	s.expect("ip link set lo up", "")
 	return s
+}
+
+// build puts the programs into bin/ that make builds for the targets. It returns the recipe's last command.
+func (s *session) build(targets string) (last string) {
+	s.t.Helper()
+	commands := strings.TrimSpace(recipe(s.t, targets))
+	installPrograms(s.t, commands, filepath.Join(s.dir, "bin"))
+	return commands[strings.LastIndex(commands, "\n")+1:]
 }
 
 // bash returns a shell without the settings of the user who runs the tests.

@@ -50,11 +50,15 @@ func readSteps(t *testing.T) []step {
 // TestTutorial checks that each command of docs/tutorial.md prints what the page shows.
 func TestTutorial(t *testing.T) {
 	needs.Programs(t, "curl")
-	s := newSession(t)
+	s := newSessionWithoutPrograms(t)
 	for _, step := range readSteps(t) {
 		switch {
 		case step.command == "":
 			s.await(step.output)
+		case step.command == "make cluster":
+			s.startDev(s.build("cluster"), step.output)
+		case strings.HasPrefix(step.command, "make "):
+			s.build(strings.TrimPrefix(step.command, "make "))
 		case strings.HasPrefix(step.command, "bin/eggs dev "):
 			s.startDev(step.command, step.output)
 		case step.command == "eggs status":
