@@ -69,8 +69,7 @@ func (f *fileSystem) lookup(ctx context.Context, in *gofuse.InHeader, name strin
 	}
 	r := f.dirTimes.begin(in.Pid)
 	c := callerOf(in, false)
-	// Samba opens each file with O_PATH, and then through /proc/self/fd.
-	c.Reopens = strings.HasPrefix(f.actors.Of(in.Pid, in.Uid).Program, "smbd")
+	c.Reopens = f.isSamba(in) // it opens each file with O_PATH, and then through /proc/self/fd
 	e, err := f.vfs.Lookup(ctx, c, f.inode(in.NodeId), name)
 	if name == snapshotDirName && isAbsent(&e, err) {
 		return f.lookupSnapshot(ctx, in, name, out)
@@ -87,6 +86,10 @@ func (f *fileSystem) lookup(ctx context.Context, in *gofuse.InHeader, name strin
 	e.NameTimeout = min(e.NameTimeout, limit)
 	f.replyFound(r, out, &e, denied)
 	return denied
+}
+
+func (f *fileSystem) isSamba(in *gofuse.InHeader) bool {
+	return strings.HasPrefix(f.actors.Of(in.Pid, in.Uid).Program, "smbd")
 }
 
 // Forget says that the kernel has forgotten a node.

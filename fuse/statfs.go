@@ -33,8 +33,13 @@ func showQuotas(out *gofuse.StatfsOut, quotas []client.Quota) {
 }
 
 // StatFs reports the space for content: of the whole cluster, or of a quota.
+//
+// It fails for the shell fish, which takes any FUSE mount for one without locks, and then loses lines of its history.
 func (f *fileSystem) StatFs(cancel <-chan struct{}, in *gofuse.InHeader, out *gofuse.StatfsOut) gofuse.Status {
 	defer f.observe(opStatFS, time.Now())
+	if f.actors.Current(in.Pid, in.Uid).Program == "fish" {
+		return gofuse.ENOSYS
+	}
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
 	ctx, stop := context.WithTimeout(ctx, f.finiteTimeout())

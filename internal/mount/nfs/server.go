@@ -67,3 +67,8 @@ func (Threads) Groups(_, _ uint32) ([]uint32, bool)         { return nil, false 
 func (Threads) Mapped([]uint32, uint64) bool                { return false }
 func (Threads) MappedInodes(uint32) (map[uint64]bool, bool) { return map[uint64]bool{}, true }
 func (Threads) HasBound(uint32, string) (bound, known bool) { return false, true }
+
+// ExecutableOf finds none: the programs run on the clients.
+func (Threads) ExecutableOf(uint32, func(uint64) procfs.Content) procfs.Executable {
+	return procfs.Executable{}
+}

@@ -181,6 +181,10 @@ func (k *kernel) Forks() uint64                         { return 0 }
 func (k *kernel) Mapped([]uint32, uint64) bool          { return false }
 
 func (k *kernel) HasBound(uint32, string) (bound, known bool) { return false, true }
+
+func (k *kernel) ExecutableOf(uint32, func(uint64) procfs.Content) procfs.Executable {
+	return procfs.Executable{}
+}
 func (k *kernel) MappedInodes(uint32) (map[uint64]bool, bool) { return map[uint64]bool{}, true }
 
 func (k *kernel) Gone(pid uint32) bool {

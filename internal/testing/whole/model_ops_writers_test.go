@@ -303,6 +303,10 @@ func (noKernel) Forks() uint64                               { return 0 }
 func (noKernel) Mapped([]uint32, uint64) bool                { return false }
 func (noKernel) Inspect(procfs.Close) procfs.CloseInfo       { return procfs.CloseInfo{By: procfs.ByWriter} }
 func (noKernel) HasBound(uint32, string) (bound, known bool) { return false, false }
+
+func (noKernel) ExecutableOf(uint32, func(uint64) procfs.Content) procfs.Executable {
+	return procfs.Executable{}
+}
 func (noKernel) MayOpenToWrite(uint32) bool                  { return false }
 func (noKernel) MappedInodes(uint32) (map[uint64]bool, bool) { return map[uint64]bool{}, true }
 
