@@ -1,15 +1,19 @@
 package fuse
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
@@ -66,7 +70,8 @@ func TestLongLines(t *testing.T) {
 
 // TestRandomAppends: each record is whole and there once, while jobs on two mounts append them. A job's children share
 // its descriptor, or open their own. Some records cross a page boundary, and many end at one. A child's exit published
-// the first part of a sibling's record.
+// the first part of a sibling's record, and so did an unlock in the directory. A copy on one mount has all records that
+// the other has accepted; it lacked the unpublished ones.
 func TestRandomAppends(t *testing.T) {
 	needs.Time(t)
 	if inOwnProcess(t) {
@@ -93,7 +98,17 @@ func TestRandomAppends(t *testing.T) {
 			child := fmt.Sprintf(`for i in %s; do printf "%%0$1d\n" $0; done %s`, strings.Repeat("x ", records), own)
 			script += fmt.Sprintf("echo %s | xargs -n2 -P4 sh -c '%s' >> %s &\n", sizes, child, log)
 		}
+		ctx, stop := context.WithCancel(t.Context())
+		var beside errgroup.Group
+		for i, path := range []func(string) string{r.path, r.other} {
+			sizes := seed.Rand(t, uint64(1+2*round+i))
+			copied := []func(string) string{r.other, r.path}[i](name)
+			beside.Go(func() error { return appendAndCopy(ctx, sizes, path(name), copied, fmt.Sprint("logger", i)) })
+			beside.Go(func() error { return lockAndUnlock(ctx, path(name)) })
+		}
 		r.sh(script + "wait")
+		stop()
+		r.ok(beside.Wait())
 		text, err := os.ReadFile(r.other(name))
 		r.ok(err)
 		got := map[string]int{}
@@ -106,6 +121,39 @@ func TestRandomAppends(t *testing.T) {
 			}
 		}
 	}
+}
+
+// appendAndCopy keeps a log open. After each line it reads the log through another mount, and expects that line.
+func appendAndCopy(ctx context.Context, sizes *rand.Rand, log, copied, who string) error {
+	f, err := os.OpenFile(log, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for i := 0; ctx.Err() == nil; i++ {
+		line := fmt.Sprintf("%s %0*d\n", who, 512+sizes.IntN(3000), i)
+		if _, err := f.WriteString(line); err != nil {
+			return err
+		}
+		if text, err := os.ReadFile(copied); err != nil || !bytes.Contains(text, []byte(line)) {
+			return fmt.Errorf("a copy of %d bytes lacks line %d of %s: %v", len(text), i, who, err)
+		}
+	}
+	return nil
+}
+
+// lockAndUnlock locks a file again and again. Each unlock publishes it.
+func lockAndUnlock(ctx context.Context, name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for ctx.Err() == nil && err == nil {
+		err = errors.Join(unix.Flock(int(f.Fd()), unix.LOCK_EX), unix.Flock(int(f.Fd()), unix.LOCK_UN))
+		time.Sleep(10 * time.Millisecond) // it paces the workload
+	}
+	return err
 }
 
 // TestReadsWhatStatSays: a program that asks for a file's size finds so many bytes, while another mount appends without

@@ -115,9 +115,9 @@ func TestKilledWriterIsRemembered(t *testing.T) {
 		return
 	}
 	r := newOutageMount(t)
-	r.stall("Save")
-	c := r.start("f = os.open('f', os.O_WRONLY | os.O_CREAT); os.write(f, b'half'); print(); os.fsync(f)")
-	r.eventually("fsync waits", r.stalled.Load)
+	r.stall("Mkdir")
+	c := r.start("f = os.open('f', os.O_WRONLY | os.O_CREAT); os.write(f, b'half'); print(); os.mkdir('d')")
+	r.eventually("mkdir waits", r.stalled.Load)
 	r.kill(c, syscall.SIGKILL)
 	r.resume()
 	r.eventually("the file is released", r.allClosed)

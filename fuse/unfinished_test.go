@@ -4,7 +4,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -14,23 +13,26 @@ import (
 	"eggsfs/internal/testing/needs"
 )
 
-// When fsync(2) has returned, the bytes survive the mount, whatever the program did to the file before and does after.
-// They were once in the daemon's memory only, and lost with it.
+// When fsync(2) has returned, other mounts read the bytes under their name, whatever the program did to the file
+// before. In a write-once directory they were only a checkpoint, which expired after the death of their mount.
 func TestSyncedBytesSurvive(t *testing.T) {
-	r := newTestMount(t, func(c *Config) { c.FileMemory = 1 << 20 })
+	small := func(c *Config) { c.FileMemory = 1 << 20 }
+	t.Run("write-once", func(t *testing.T) { newTestMount(t, small).syncsEachChange() })
+	t.Run("changeable", func(t *testing.T) { newChangeable(t, small).syncsEachChange() })
+}
+
+func (r *testMount) syncsEachChange() {
 	for _, size := range []int{5, 3 << 20} {
 		f := r.create("f")
 		want := fstest.Pattern(size, 1)
 		put := func(p string, off int) {
-			t.Helper()
+			r.Helper()
 			_, err := f.WriteAt([]byte(p), int64(off))
 			r.ok(err)
 			want = append(want, make([]byte, max(0, off+len(p)-len(want)))...)
 			copy(want[off:], p)
 			r.ok(f.Sync())
-			if got := r.saved("f"); got != string(want) {
-				t.Fatalf("%q at %d of %d: %d bytes were saved, %q; want %d", p, off, size, len(got), clip(got), len(want))
-			}
+			r.reads("f", string(want))
 		}
 		_, err := f.Write(want)
 		r.ok(err)
@@ -41,20 +43,52 @@ func TestSyncedBytesSurvive(t *testing.T) {
 		r.ok(f.Truncate(3))
 		want = want[:3]
 		put("x", 3)
-		r.absent("f")
 		r.ok(f.Close())
 		r.reads("f", string(want))
 		r.ok(os.Remove(r.path("f")))
 	}
-	f := r.create("g")
-	r.write(f, "abc")
-	r.hook.Fail("Save", "g", eggs.NoSpace)
-	if err := f.Sync(); err == nil || !strings.Contains(err.Error(), "no space") {
-		t.Errorf("fsync that could not: %v", err)
+}
+
+// An fsync(2) that cannot publish a write-once file gives it up, as a close does.
+func TestFailedSyncKeepsOldFile(t *testing.T) {
+	r := newTestMount(t)
+	r.ok(os.WriteFile(r.path("f"), []byte("old"), 0o644))
+	f := r.create("f")
+	r.write(f, "new")
+	r.before("Close", func() error { return eggs.NoSpace })
+	r.errno("fsync", f.Sync(), syscall.ENOSPC)
+	r.errno("close", f.Close(), syscall.ENOSPC)
+	r.reads("f", "old")
+	if got := r.unfinishedSnapshots("f"); !slices.Equal(got, []string{"new"}) {
+		t.Errorf("the unfinished versions are %q", got)
 	}
-	r.hook.Set(nil)
-	r.ok(f.Close())
-	r.reads("g", "abc")
+}
+
+// What a killed program has synced keeps its name in both kinds of directory, also after a rename.
+func TestKilledWriterKeepsSyncedFile(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
+	for _, r := range []*testMount{newTestMount(t), newChangeable(t)} {
+		r.ok(os.Mkdir(r.path("sub"), 0o755))
+		for _, size := range []int{5, 3 << 20} {
+			for _, steps := range [][]string{{"sync"}, {"sync", "f"}, {"f", "sync"}, {"sync", "seek", "sync", "f"}} {
+				r.ok(os.WriteFile(r.path("f"), []byte("old"), 0o644))
+				at, want := "sub/tmp", fstest.Pattern(size, 7)
+				if !slices.Contains(steps, "f") {
+					at = "f"
+				}
+				if slices.Contains(steps, "seek") {
+					want = append([]byte("header"), want[min(size, len("header")):]...)
+				}
+				out, err := r.helper("half", append([]string{at, strconv.Itoa(size)}, steps...)...).CombinedOutput()
+				if len(out) > 0 {
+					t.Fatalf("%q: %s %v", steps, out, err)
+				}
+				r.reads("f", string(want))
+			}
+		}
+	}
 }
 
 func init() { helpers["half"] = helpHalf }
@@ -118,8 +152,8 @@ func (r *testMount) unfinishedSnapshots(name string) (all []string) {
 	return all
 }
 
-// What a killed program wrote is never under the name, and not lost: all of it is in a snapshot, wherever the mount had
-// it. The name leads to what it led to before.
+// What a killed program wrote without fsync(2) is never under the name, and not lost: all of it is in a snapshot,
+// wherever the mount had it. The name leads to what it led to before.
 func TestKilledWriterLeavesAnUnfinishedFile(t *testing.T) {
 	if inOwnProcess(t) {
 		return
@@ -134,13 +168,12 @@ func TestKilledWriterLeavesAnUnfinishedFile(t *testing.T) {
 		more     []string
 	}{
 		{"memory", "memory", 5, nil},
-		{"saved", "saved", 5, []string{"sync"}},
 		{"stream", "stream", large, nil},
 		{"overlay", "overlay", large, []string{"seek"}},
-		{"sub/moved", "moved", large, []string{"sync", "moved"}},
-		{"sub/small", "small", 5, []string{"sync", "small"}},
+		{"sub/moved", "moved", large, []string{"moved"}},
+		{"sub/small", "small", 5, []string{"small"}},
 		{"old", "old", 5, nil},
-		{"old", "old", large, []string{"seek", "sync"}},
+		{"old", "old", large, []string{"seek"}},
 	} {
 		want := fstest.Pattern(x.size, 7)
 		if slices.Contains(x.more, "seek") {

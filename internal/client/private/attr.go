@@ -12,6 +12,7 @@ type Attr struct {
 	anchor eggs.InodeID
 	open   eggs.InodeID
 	part   fileattr.PartialVersion
+	log    bool
 }
 
 // NewAttr returns the Attr with a history.
@@ -40,3 +41,8 @@ func (a *Attr) partial() *fileattr.PartialVersion { return &a.part }
 
 // Partial points to the value of fileattr.Partial in a *client.Attr.
 func Partial(a hasPartial) *fileattr.PartialVersion { return a.partial() }
+
+func (a *Attr) isLog() *bool { return &a.log }
+
+// IsLog points to whether a *client.Attr has the attribute fileattr.Log.
+func IsLog(a interface{ isLog() *bool }) *bool { return a.isLog() }

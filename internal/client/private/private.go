@@ -107,6 +107,8 @@ type Link[Attr any] struct {
 	FirstOfOpen eggs.InodeID
 	// Partial is the value of fileattr.Partial.
 	Partial fileattr.PartialVersion
+	// IsLog gives the version the attribute fileattr.Log.
+	IsLog bool
 	// Inherits is set by Succeed, unless the cluster cannot do that, or another file than Base is replaced.
 	Inherits bool
 }

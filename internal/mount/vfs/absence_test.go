@@ -62,7 +62,7 @@ func TestJobOutlastsAbsence(t *testing.T) {
 			runWaiting(t, false, func(m *testFS) {
 				h := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
 				m.writeNumbered(h, 0, step, 1)
-				m.ok(h.Fsync())
+				m.saveAsReader(h)
 				var count atomic.Int64
 				var outage sync.WaitGroup
 				m.world.AfterRequest(func(method wire.Method) {
@@ -79,9 +79,9 @@ func TestJobOutlastsAbsence(t *testing.T) {
 					m.writeNumbered(h, 0, 8, 1)
 				}
 				m.writeNumbered(h, step, 2*step, 1)
-				m.ok(h.Fsync())
+				m.saveAsReader(h)
 				m.writeNumbered(h, 2*step, 2*step+8, 1)
-				m.ok(h.Fsync())
+				m.saveAsReader(h)
 				m.world.AfterRequest(nil)
 				interrupted = count.Load() >= request
 				outage.Wait()
@@ -189,7 +189,7 @@ func TestLostCheckpoint(t *testing.T) {
 				runWaiting(t, false, func(m *testFS) {
 					h := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
 					m.writeNumbered(h, 0, size, 1)
-					m.ok(h.Fsync())
+					m.saveAsReader(h)
 					m.world.LoseContent(m.other, h.file.writer.ID(), true)
 					if header {
 						m.writeNumbered(h, size-8, size, 1)

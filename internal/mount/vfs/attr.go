@@ -305,6 +305,9 @@ func (fs *FS) GetAttr(ctx context.Context, node eggs.InodeID, forIO bool) (Attr,
 		return Attr{}, err
 	}
 	answered(a.Size)
+	if f != nil && a.Size == 0 && !forIO {
+		f.shownEmpty.Store(time.Now().UnixNano())
+	}
 	return fs.statAttr(&a), nil
 }
 

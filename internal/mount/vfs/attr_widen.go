@@ -19,7 +19,8 @@ func (f *file) beforeWidening(next *client.Attr) (deferred bool, err error) {
 		return false, nil
 	}
 	if c := f.changeable.Load(); c != nil && !f.changes.Discards() {
-		return false, c.commit()
+		f.split.end()
+		return false, c.commit(origin{})
 	}
 	id, err := f.visibleVersion()
 	if id != 0 {

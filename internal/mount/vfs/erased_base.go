@@ -37,7 +37,7 @@ func (f *file) leaveErasedBase(err error) bool {
 	case f.err != nil: // the changes are given up, and need a base to be archived
 		return f.changes.Exact() && c.replay(newest) == nil
 	case f.state.unpublished():
-		return c.rebase(newest, c.lockedChange || f.isLocked()) == nil
+		return c.rebase(newest, c.reliesOnLock()) == nil
 	}
 	if keeps, err := c.keepsVersion(newest); keeps || err != nil {
 		return false

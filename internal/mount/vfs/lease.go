@@ -60,6 +60,11 @@ func (fs *FS) writeLeases() *registration.Table { return private.Of(fs.client).W
 // authorize returns when the lease covers an access, and the content is as new as that needs. io is held, and is
 // released while it waits for other mounts.
 func (f *file) authorize(ctx context.Context, a access) error {
+	if a.changes() {
+		if err := f.continueSynced(ctx, a.by.h); err != nil {
+			return err
+		}
+	}
 	if a.end < a.off || f.fs.writeLeases() == nil { // the spool refuses an offset that overflows
 		return nil
 	}
@@ -82,6 +87,9 @@ func (f *file) authorize(ctx context.Context, a access) error {
 // authorizeWrite is authorize for a WRITE request. The writeback of a changeable file's mapping takes no lease, since a
 // recall waits for it. io is held.
 func (f *file) authorizeWrite(a access, writeback bool) error {
+	if err := f.continueSynced(f.fs.ctx, a.by.h); err != nil {
+		return err
+	}
 	if writeback && f.isChangeable() {
 		if f.lease.Is(leasing.Undecided) {
 			f.lease.SetStage(leasing.InPlace)

@@ -180,7 +180,7 @@ func (f *changeable) catchUpToLease(ctx context.Context, a access) error {
 	case !f.mayAdopt(newest):
 		err = f.adoptionError()
 	case f.state.unpublished():
-		err = f.rebase(newest, f.lockedChange || f.isLocked())
+		err = f.rebase(newest, f.reliesOnLock())
 	default:
 		f.follow(newest, f.isLocked())
 	}

@@ -30,13 +30,19 @@ func (fs *FS) OthersMayCreate(dir eggs.InodeID) bool {
 // another mount has created the name without O_TRUNC and has written nothing, it waits for that empty file.
 func (fs *FS) AwaitCreator(ctx context.Context, c Caller, dir eggs.InodeID, name string) {
 	target := registration.LeaseTarget{Kind: fs.leaseKindIn(dir), Dir: dir, Name: name, Creates: true, Reserved: true}
-	l := fs.writeLeases().NewLease(target, nil)
-	defer l.End()
-	ctx, cancel := context.WithTimeout(ctx, maxOpenWait)
-	defer cancel()
 	q := writelease.Whole(writelease.Open)
 	q.UID = c.UID
-	_ = l.Acquire(ctx, q) // the lookup tells the result
+	fs.askHolders(ctx, target, q, maxOpenWait)
+}
+
+// askHolders has the other mounts with a lease on a file answer a request, and keeps no rights. The caller's next
+// lookup tells the result.
+func (fs *FS) askHolders(ctx context.Context, to registration.LeaseTarget, q writelease.Request, wait time.Duration) {
+	l := fs.writeLeases().NewLease(to, nil)
+	defer l.End()
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	_ = l.Acquire(ctx, q)
 }
 
 // answerOpen answers AwaitCreator. It publishes an empty file that is open for reading and writing. A write-only one
@@ -52,7 +58,7 @@ func (f *file) answerOpen() error {
 		pause(&f.io)
 	}
 	if isUntouched() && f.pages.Mappable() {
-		_ = f.mode().commit() // it logs a failure
+		_ = f.mode().commit(origin{}) // it logs a failure
 	}
 	return eggs.NotExist
 }

@@ -86,13 +86,11 @@ func (f writeOnce) onRecall(l *registration.Lease, q writelease.Request) error {
 
 // onRecall publishes only if the other mount needs unpublished bytes.
 func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error {
-	if q.ReadOnly && !f.lease.Is(leasing.InPlace) && f.state.unpublished() {
+	if q.ReadOnly && f.refusesReader(q) {
 		return eggs.Busy
 	}
 	wanted := pagecache.Range{From: q.Start, To: q.End}
-	f.pauseForWrite(func(start time.Time) bool {
-		return f.awaitsLineEnd(origin{}, start) || f.awaitsRestOfWrite(wanted, start)
-	})
+	f.pauseForWrite(func(start time.Time) bool { return f.awaitsRestOfWrite(wanted, start) })
 	mayReplace := f.state.unpublished() || f.writers.Any((*Handle).hasEmptied)
 	if q.Mode == writelease.Replace && !f.lease.Is(leasing.InPlace) && mayReplace {
 		l.Restrict(q, 0)
@@ -136,6 +134,8 @@ func (f *changeable) conflictsWith(q writelease.Request) bool {
 	switch {
 	case f.id == 0 || !f.lease.Is(leasing.InPlace) || f.changes.Full() || q.Mode == writelease.Replace:
 		return true
+	case q.Start == endOfLog.Start:
+		return f.hasUnpublishedLines()
 	case q.Mode == writelease.Append:
 		return !f.changes.OnlyAppends()
 	}
@@ -151,7 +151,7 @@ func (f *changeable) publishFor(q writelease.Request) error {
 	defer f.pages.KeepLeased()()
 	err := f.keepStream()
 	if err == nil {
-		err = f.commitUnasked()
+		err = f.commitAs(versionKind{unasked: true, ofLog: q.Start == endOfLog.Start}, origin{})
 	}
 	switch {
 	case err == nil || f.err != nil || !f.hasName(): // a loss is reported to the file's writers

@@ -161,7 +161,7 @@ func (f writeOnce) locate(ctx context.Context) (client.Entry, error) {
 		if err != nil {
 			return e, err
 		}
-		found := to != dentry{} && (e.Target == s.File || f.isSiblings(e.Target))
+		found := to != dentry{} && (e.Target == s.File || f.isSiblings(e.Target) || f.isContinuation(e))
 		if !found || s.File == 0 {
 			if _, err := f.lease.Refresh(ctx, false); err != nil {
 				return e, err
@@ -208,7 +208,7 @@ func (f writeOnce) find(ctx context.Context, id eggs.InodeID, lastName string) (
 		return at, e, err
 	case at.inAnchor() && e.Target == 0:
 		return dentry{}, e, nil
-	case at.inAnchor() || e.Target == id || f.isSiblings(e.Target):
+	case at.inAnchor() || e.Target == id || f.isSiblings(e.Target) || f.isContinuation(e):
 		return at, e, nil
 	case id == 0:
 		return dentry{}, e, nil

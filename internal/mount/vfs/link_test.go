@@ -512,7 +512,7 @@ func TestSyncedOverwriteLosesRace(t *testing.T) {
 	runLinksIn(t, false, func(m, other *lockMount) {
 		h := m.overwrite("a")
 		m.write(h, "new")
-		m.ok(h.Fsync())
+		m.saveAsReader(h)
 		saved := &abortWatcher{h.file.writer, func() { other.has("b", "new") }}
 		h.file.writer = &raceAtClose{saved, func() { other.ok(other.link("a", "b")) }}
 		m.close(h)

@@ -58,6 +58,7 @@ func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
 	}
 	if a != nil {
 		f.link(homeOf(a, at))
+		f.isLog.Store(isMarkedWithin(a, logMarkTime))
 	} else if moved {
 		f.becomeOrphan(claim.MovedAway)
 	} else {

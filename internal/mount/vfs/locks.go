@@ -66,6 +66,7 @@ type lockWait struct {
 	file    *openName
 	kind    client.LockKind
 	isFirst bool      // of its handle
+	paused  bool      // it does not wait, but has given another mount's close the time to end a lock
 	others  []*Handle // their locks are on another file of that name (findOtherFiles); set under locks.mu
 }
 
@@ -192,6 +193,7 @@ func (t *locks) lock(signal <-chan struct{}, w *lockWait, waits bool) error {
 		case waits:
 			err = t.cluster.await(signal, in, 0, !w.Write)
 		case w.kind == client.Flock && time.Since(start) < remoteCloseTime:
+			w.paused = true
 			err = t.cluster.await(signal, in, remoteCloseTime, false)
 		default:
 			err = syscall.EAGAIN
@@ -422,10 +424,23 @@ func (h *Handle) lockWait(l Lock) *lockWait {
 
 // Lock acquires a lock. signal is closed when the caller gets one. The error is of the cluster, or is a syscall.Errno:
 // EAGAIN, EDEADLK, EINTR or ENOLCK.
+//
+// A writer's first flock(2) with LOCK_NB fails if it has just seen the file empty, and another mount has filled it. On
+// a local disk it would have met that program's lock. HDF5 notes the size before it locks, and would initialize the
+// file a second time.
 func (h *Handle) Lock(signal <-chan struct{}, l Lock, wait bool) error {
 	w := h.lockWait(l)
 	w.isFirst = !h.hasLocked.Swap(true)
-	return h.fs.locks.lock(signal, w, wait)
+	if !w.isFirst || !l.Flock || wait || !h.mayWrite() || h.file == nil {
+		return h.fs.locks.lock(signal, w, wait)
+	}
+	wasEmpty := hasNoContent(h.file)
+	sawEmpty := time.Since(time.Unix(0, h.file.shownEmpty.Load())) < closeTime
+	err := h.fs.locks.lock(signal, w, wait)
+	if err == nil && wasEmpty && (sawEmpty || w.paused) && !hasNoContent(h.file) {
+		return cmp.Or(h.Unlock(l), error(syscall.EAGAIN))
+	}
+	return err
 }
 
 // Unlock releases the owner's locks in the range of l. If what they protect cannot be published, it fails, and other

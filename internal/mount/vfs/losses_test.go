@@ -57,7 +57,7 @@ func TestLossesAreTold(t *testing.T) {
 		}, backlog.Kept},
 		{"the same after a move between shards", false, func(m *testFS, dir eggs.InodeID) {
 			h := begin(m, eggs.Root, 100_000)
-			m.ok(h.Fsync())
+			m.saveAsReader(h)
 			m.ok(m.Rename(m.ctx, ann, eggs.Root, "f", dir, "f", 0))
 			kill(h)
 		}, backlog.Kept},

@@ -234,7 +234,7 @@ func (fs *FS) truncateByName(ctx context.Context, node, id eggs.InodeID, c Calle
 		return err
 	}
 	defer f.dropHandle()
-	if err = f.mode().commit(); err == nil && fs.config.FileTimeout > 0 {
+	if err = f.mode().commit(origin{}); err == nil && fs.config.FileTimeout > 0 {
 		// As in dropStaleName, but not awaited: the caller has the kernel's lock of the file, and an unlink(2) may hold
 		// that of the directory while it waits for it.
 		go fs.kernel.InvalidateName(at.dir, at.name)

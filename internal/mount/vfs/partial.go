@@ -13,7 +13,6 @@ import (
 // need not be followed by another version.
 type partialChanges struct {
 	fileattr.PartialVersion
-	unasked     bool // no program has asked for the publish in progress
 	lastUnasked bool // no program has asked for the last version, and its changes go on
 }
 
@@ -34,16 +33,9 @@ func (f *changeable) trackComplete(e closing.Event, isFirst bool) {
 }
 
 // ofNext returns the value of fileattr.Partial for the publish in progress.
-func (p *partialChanges) ofNext() fileattr.PartialVersion {
-	if p.unasked || p.Refused {
+func (p *partialChanges) ofNext(kind versionKind) fileattr.PartialVersion {
+	if kind.unasked || p.Refused {
 		return p.PartialVersion
 	}
 	return fileattr.PartialVersion{}
-}
-
-// commitUnasked is commit for changes that their program has not finished. io is held.
-func (f *changeable) commitUnasked() error {
-	f.partial.unasked = true
-	defer func() { f.partial.unasked = false }()
-	return f.commit()
 }

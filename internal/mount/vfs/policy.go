@@ -41,6 +41,7 @@ func (fs *FS) isChangeable(ctx context.Context, node eggs.InodeID, changes bool)
 		ask = fs.mayChangeNow
 	}
 	may, err := ask(ctx, at.dir)
+	may = may || changes && f.admitsWriters()
 	if may && f == nil {
 		f = fs.inodes.twinFile(node)
 	}
@@ -55,9 +56,16 @@ func (fs *FS) isChangeable(ctx context.Context, node eggs.InodeID, changes bool)
 // opensChangeable is isChangeable for an OPEN. A reader goes on if the policy cannot be fetched.
 func (fs *FS) opensChangeable(ctx context.Context, h *Handle) (dentry, bool, error) {
 	writes, truncates := h.mayWrite(), h.truncates()
-	at, is, err := fs.isChangeable(ctx, h.node, writes && !truncates)
-	if is && truncates { // it may have been opened before the policy changed, or before a move
+	f := fs.inodes.file(h.node)
+	joins := h.publishes && f.admitsWriters()
+	at, is, err := fs.isChangeable(ctx, h.node, writes && !truncates || joins)
+	// It may have been opened before the policy changed or before a move, or have been changeable after an fsync(2).
+	switch {
+	case !is || joins:
+	case truncates:
 		is, err = fs.mayChange(ctx, at.dir)
+	case writes && f != nil && !f.isUnclosed():
+		is, err = fs.mayChangeNow(ctx, at.dir)
 	}
 	if !writes && !truncates {
 		err = nil

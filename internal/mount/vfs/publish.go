@@ -118,10 +118,8 @@ func (f *file) closeWriter(next *client.Succession) (err error) {
 	next.Private.FirstOfOpen = f.opens.firstOfLast()
 	if c := f.changeable.Load(); c == nil {
 		f.noteSending(f.writer.ID())
-	} else if next.Follows != 0 {
-		next.Private.Interim, next.Private.Continues = c.interim, c.continues
-		next.Private.Truncates = f.changes.Shortens()
-		next.Private.Partial = c.partial.ofNext()
+	} else {
+		c.describeVersion(next)
 	}
 	f.writer.Succeed(*next) // the writer may still have the condition of an earlier try
 	ctx := f.forWriters()
@@ -132,6 +130,16 @@ func (f *file) closeWriter(next *client.Succession) (err error) {
 		f.sent = f.writer
 	}
 	return err
+}
+
+// describeVersion tells the collector and other mounts what kind of version next is. io is held.
+func (f *changeable) describeVersion(next *client.Succession) {
+	next.Private.IsLog = f.publishing.ofLog || f.changes.Appends()
+	if next.Follows != 0 {
+		next.Private.Interim, next.Private.Continues = f.publishing.interim, f.continues
+		next.Private.Truncates = f.changes.Shortens()
+		next.Private.Partial = f.partial.ofNext(f.publishing)
+	}
 }
 
 // syncPublished waits for write-behind after w was closed. The file is queued by then, so a timeout does not mean that

@@ -75,12 +75,16 @@ func (f *file) catchUpToOpen(ctx context.Context) error {
 }
 
 // mayReplayEarly reports whether the unpublished changes will be merged with any other version, so that this can be
-// done before their publish. A file that began empty may turn out to replace it, and a lock has its own rules.
-// io is held.
+// done before their publish. A file that began empty may turn out to replace it. A lock has its own rules, except for
+// appends. io is held.
 func (f *changeable) mayReplayEarly() bool {
 	merges := f.changes.OnlyAppends() || !f.changes.BeganEmpty() || f.lease.Is(leasing.InPlace) && f.mergesExactly()
-	return merges && f.changes.Exact() && len(f.indeterminate) == 0 && !f.lockedChange && !f.isLocked()
+	exceptsLock := f.changes.OnlyAppends() || !f.reliesOnLock()
+	return merges && exceptsLock && f.changes.Exact() && len(f.indeterminate) == 0
 }
+
+// reliesOnLock reports whether the file is locked, or was while it had its unpublished changes. io is held.
+func (f *changeable) reliesOnLock() bool { return f.lockedChange || f.isLocked() }
 
 // advance adopts a newer version. With replay it also moves unpublished changes there. Unless the file is known to be
 // unmapped, it returns instead who may have mapped it.
@@ -114,6 +118,9 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 	}
 	if mappers = f.writers.Mappers(); !unmapped && len(mappers) > 0 && f.pages.Mappable() {
 		return mappers, nil
+	}
+	if s.unpublished && f.reliesOnLock() && !f.sharesLocksWith(a) { // the publish reports the conflict
+		return nil, nil
 	}
 	if s.unpublished {
 		return nil, f.rebase(a, false)

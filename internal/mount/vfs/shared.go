@@ -63,6 +63,9 @@ func (fs *FS) share(ctx context.Context, h *Handle, at dentry, c Caller) (*file,
 		f = fs.beginShared(h, at, a, c.PID)
 	}
 	err := f.catchUpToOpen(ctx) // also a new one: another one may have come and gone since the lookup
+	if err == nil && !h.publishes {
+		err = f.catchUpToLines(ctx, c.UID)
+	}
 	if err == nil && (h.publishes || fs.config.FileTimeout > 0) {
 		var behind bool
 		if behind, err = f.checkName(h, at, c.lastTry); behind {
@@ -129,7 +132,7 @@ func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32
 func (f *file) mayOpen(ctx context.Context, h *Handle, truncates bool) error {
 	f.io.Lock()
 	defer f.io.Unlock()
-	if !h.mayWrite() || truncates || f.state.unpublished() || f.body.Size() == 0 {
+	if !h.mayWrite() || truncates || f.state.unpublished() || f.body.Size() == 0 || f.isSyncedAndOpen(h) {
 		return nil
 	}
 	if may, err := f.fs.mayChangeNow(ctx, f.info().at.dir); !may {
@@ -194,5 +197,5 @@ func (fs *FS) resize(ctx context.Context, node eggs.InodeID, at dentry, size int
 	if f.writers.Unclosed() > 0 || !f.state.unpublished() {
 		return nil
 	}
-	return f.mode().commit()
+	return f.mode().commit(by)
 }

@@ -150,7 +150,7 @@ func (f *file) save(wasOpen bool) {
 			f.reportLoss("save", f.err)
 		}
 	case s.unpublished && (f.isChangeable() || f.state == acknowledged):
-		if err := f.mode().commit(); err != nil && !f.reported {
+		if err := f.mode().commit(origin{}); err != nil && !f.reported {
 			f.reportLoss("publish", err)
 		} else if !f.state.unpublished() {
 			f.fs.log.Info("published an open file", "path", f.path())

@@ -21,7 +21,7 @@ func TestSilentWritersOutputIsArchived(t *testing.T) {
 				runWaiting(t, false, func(m *testFS) {
 					h := m.open("f", unix.O_WRONLY|flags)
 					m.writeAt(h, 0, content)
-					m.ok(h.Fsync())
+					m.saveAsReader(h)
 					time.Sleep(5 * time.Minute)
 					m.partition(true)
 					time.Sleep(time.Minute)
@@ -57,7 +57,7 @@ func TestUnlinkedFileIsNotArchived(t *testing.T) {
 	runWaiting(t, false, func(m *testFS) {
 		neighbor, h := m.open("neighbor", unix.O_WRONLY), m.open("f", unix.O_WRONLY)
 		m.writeAt(h, 0, strings.Repeat("x", 200_000))
-		m.ok(h.Fsync())
+		m.saveAsReader(h)
 		m.ok(m.Unlink(Caller{}, eggs.Root, "f"))
 		time.Sleep(time.Minute)
 		m.closeFile(neighbor)

@@ -124,7 +124,7 @@ func TestCloseOfSharedHandle(t *testing.T) {
 		"the writer":            {writer: 10, closer: 10},
 		"another thread":        {writer: 11, closer: 12},
 		"after the writer":      {writer: 13, closer: 20},
-		"another pid namespace": {waits: unknownCloserTime},
+		"another pid namespace": {waits: ownCallTime},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runChangeable(t, func(m *testFS) {
@@ -158,7 +158,7 @@ func TestReleaseBesideWaitingClose(t *testing.T) {
 		requests.Go(func() { m.ok(shared.Flush(Caller{}, 0)) })
 		synctest.Wait()
 		requests.Go(idle.Release)
-		time.Sleep(unknownCloserTime / 2)
+		time.Sleep(ownCallTime / 2)
 		m.published("log", "one\n")
 		m.append(shared, "b\n")
 		requests.Wait()
@@ -310,4 +310,35 @@ func TestTruncateAfterAlignedAppend(t *testing.T) {
 			m.t.Errorf("truncate waited for %v", waited)
 		}
 	})
+}
+
+// TestUnlockWaitsForAppend: an unlock published the first request of another program's append, and other mounts' lines
+// came between the two parts. A program does not wait for its own append.
+func TestUnlockWaitsForAppend(t *testing.T) {
+	for name, c := range map[string]struct {
+		unlocker uint32
+		waits    time.Duration
+	}{
+		"another program": {20, splitWriteTime},
+		"another thread":  {11, ownCallTime},
+		"the appender":    {10, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runChangeable(t, func(m *testFS) {
+				m.procs = twoProcesses{}
+				m.appendLine("log", "one\n")
+				h, first := m.open("log", toAppend), strings.Repeat("a", os.Getpagesize()-len("one\n"))
+				lock := flock(1, true)
+				lock.PID = c.unlocker
+				m.tryLock(h, lock, nil)
+				m.ok(h.Write(Caller{PID: 10}, []byte(first), int64(len("one\n")), toAppend, false))
+				start := time.Now()
+				m.ok(h.Unlock(lock))
+				if waited := time.Since(start); waited < c.waits || waited > c.waits+fewRequests {
+					t.Errorf("the unlock has waited for %v, want %v", waited, c.waits)
+				}
+				m.published("log", "one\n"+first)
+			})
+		})
+	}
 }

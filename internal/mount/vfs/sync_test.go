@@ -61,7 +61,7 @@ func TestDurableCloseReportsOwnLoss(t *testing.T) {
 		a.put("first", "x")
 		h := a.open("f", unix.O_WRONLY|unix.O_CREAT|unix.O_TRUNC)
 		a.write(h, "lost")
-		a.ok(h.Fsync())
+		a.saveAsReader(h)
 		a.put("second", "x") // renews the lease
 		a.cut(true)
 		a.setBackend(overtakenSync{a.client, func() {

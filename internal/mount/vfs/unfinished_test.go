@@ -73,7 +73,7 @@ func TestQueuedFileIsIndeterminate(t *testing.T) {
 		m.ok(err)
 		defer h.Release()
 		m.append(h, "content")
-		m.ok(h.Fsync())
+		m.saveAsReader(h)
 		_, err = m.client.Lookup(m.ctx, dir.ID, "f") // takes the exclusive lease
 		m.fails("lookup", err, eggs.NotExist)
 		m.world.Refuse(wire.MethodShard, 1<<30, eggs.Unavailable)
@@ -229,7 +229,7 @@ func TestStagedFileKeepsInode(t *testing.T) {
 				defer h.Release()
 				for i, step := range steps {
 					if step == 's' {
-						m.ok(h.Fsync())
+						m.saveAsReader(h)
 						continue
 					}
 					part := string(fstest.Pattern(map[rune]int{'w': 5000, 'W': 2 * spool.MinMemory}[step], byte(i)))
@@ -254,7 +254,7 @@ func TestSyncedBytesOutliveTheirWriter(t *testing.T) {
 		h := m.open("f", unix.O_WRONLY)
 		defer h.Release()
 		m.ok(tryWrite(h, 0, 1000))
-		m.ok(h.Fsync())
+		m.saveAsReader(h)
 		m.ok(h.file.truncate(origin{h: h}, 900))
 		m.ok(tryWrite(h, 900, 2*spool.MinMemory))
 		time.Sleep(time.Second) // on the fake clock: an abort sends its request in the background

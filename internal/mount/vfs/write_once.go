@@ -18,6 +18,7 @@ func (f writeOnce) onFirstChange(e closing.Event) error {
 	if f.isPlaceholder() {
 		return f.changePlaceholder(e)
 	}
+	f.publishedBySync = false
 	base := f.currentAttr()
 	base.ID = f.id // and not the node
 	f.setBase(base)
@@ -25,7 +26,11 @@ func (f writeOnce) onFirstChange(e closing.Event) error {
 	return nil
 }
 
-func (f writeOnce) onFsync() error {
+// onFsync publishes for a writer. The call of an unrelated reader must not show half a file, and only saves it.
+func (f writeOnce) onFsync(by origin) error {
+	if by.h.mayWrite() || f.visibleTo(by.PID) {
+		return f.publishSynced(by)
+	}
 	if f.lease.Exists() && f.hasName() {
 		if err := f.renewLease(f.fs.ctx); f.err != nil {
 			return err
@@ -35,7 +40,7 @@ func (f writeOnce) onFsync() error {
 }
 
 // commit gives the file up if it fails, which close(2) reports.
-func (f writeOnce) commit() error {
+func (f writeOnce) commit(origin) error {
 	if err := f.recoverName(); err != nil {
 		return f.giveUp(err, false)
 	}
@@ -125,6 +130,9 @@ func (f writeOnce) allowChanges(ctx context.Context) error {
 	f.lease.End()
 	f.pages.Outdated()
 	f.changeable.Store(&changeable{file: f.file})
+	if s.id != 0 && !s.unpublished { // so that the next version shares its spans
+		f.body.Rebase(&lazyReader{fs: f.fs, id: s.id, uid: f.user}, f.wholeSize())
+	}
 	if s.Taken && s.id == 0 && !s.IsBlank() {
 		f.claim.On(claim.Unrelated)
 	}

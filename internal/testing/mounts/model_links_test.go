@@ -59,12 +59,13 @@ func (m *model) changesOpenPolicy(name, to string) bool {
 	return names[0] == name && to != "" && isChangeable(to) != isChangeable(name)
 }
 
-// hasBecomeWriteOnce reports whether a mount has a linked file open as changeable, which it no longer is. The generator
-// avoids another open, for the reason given at changesOpenPolicy.
+// hasBecomeWriteOnce reports whether a mount has a linked file open as changeable, which it no longer is, or a synced
+// write-once file. The generator avoids another open, for the reason given at changesOpenPolicy.
 func (m *model) hasBecomeWriteOnce(by *mount, p string) bool {
 	home := m.homeOf(p)
 	isChangeableDraft := func(d *draft) bool { return d.mount == by && d.path == home && d.changeable }
-	return home != p && !m.mayChange(home) && m.anyDraft(isChangeableDraft)
+	isSynced := func(d *draft) bool { return d.mount == by && d.synced && d.base == m.files[home] }
+	return home != p && !m.mayChange(home) && m.anyDraft(isChangeableDraft) || m.anyDraft(isSynced)
 }
 
 // allowChanges precedes an open of a name. A new file that is published under the oldest name of a linked file leaves

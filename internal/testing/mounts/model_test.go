@@ -65,6 +65,7 @@ type draft struct {
 
 	// Write-once files only.
 	finished     bool // it is published and has content, so it can't be written
+	synced       bool // fsync(2) has published it, so it becomes changeable if it is written again
 	torn         bool // a writer was killed, and nobody has written since
 	acknowledged bool // close(2) has told a writer that its content is safe
 	blank        bool // it is new, was opened without O_TRUNC and has not changed, so it replaces nothing
@@ -271,6 +272,10 @@ func (o *openFile) beginChange() {
 func (o *openFile) write(off int, p string, appends bool) error {
 	if o.finished {
 		return eggs.ReadOnly
+	}
+	if !o.changeable && !o.dirty {
+		o.changeable = o.synced && o.data != "" && o.path != ""
+		o.synced = o.changeable
 	}
 	if o.beginChange(); appends {
 		off = len(o.data)

@@ -250,7 +250,7 @@ func (w *world) read(m *mount, d *descriptor) {
 	w.require(got == d.open.data && size == int64(len(got)), "read %q of %d bytes, want %q", got, size, d.open.data)
 }
 
-// fsync publishes a changeable file. After an outage it is repeated, and must not append anything twice.
+// fsync publishes a file, unless that is write-once and the caller only reads it. After an outage it is repeated, and must not append anything twice.
 //
 // Write-once files and streams meet no outage here, because that fails their writer for good.
 func (w *world) fsync(m *mount, d *descriptor) {
@@ -268,8 +268,11 @@ func (w *world) fsync(m *mount, d *descriptor) {
 	}
 	w.logf(m, "fsync %d", d.pid)
 	var want error
-	if d.open.changeable {
-		want = w.publish(d.open.draft)
+	if o := d.open; o.changeable {
+		want = w.publish(o.draft)
+	} else if o.dirty && mayWrite(d.flags) {
+		want = w.publish(o.draft)
+		o.synced, o.torn = !o.dirty && !o.failed, false
 	}
 	err := d.handle.Fsync()
 	if w.expect(err, want); err == nil {

@@ -59,8 +59,8 @@ var Mounts = []patch.Patch{
 	},
 	{
 		Name: "link-publishes-nothing", // the new name of an open file lacks what was written before link(2)
-		Cuts: patch.Replace("internal/mount/vfs/link.go", "return f.apply(closing.Release)",
-			"if OFF && f.id != 0 {\n\t\treturn nil\n\t}\n\treturn f.apply(closing.Release)"),
+		Cuts: patch.Replace("internal/mount/vfs/link.go", "return f.apply(closing.Release, origin{})",
+			"if OFF && f.id != 0 {\n\t\treturn nil\n\t}\n\treturn f.apply(closing.Release, origin{})"),
 	},
 	{
 		Name: "open-file-keeps-count", // a file with unpublished changes shows an old link count

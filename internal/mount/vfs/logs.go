@@ -1,0 +1,101 @@
+package vfs
+
+import (
+	"context"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/client/registration"
+	"eggsfs/internal/model/fileattr"
+	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/leasing"
+	"eggsfs/internal/mount/pagecache"
+	"eggsfs/internal/mount/writeback"
+)
+
+// `cp log log.1 && : >log` must not lose the lines that another mount has not published yet. So the open of a log for
+// reading has them published. That takes a commit, and no shard knows the leases of a delegate. To spare all other
+// files that cost, a mount appends only to a version that has the attribute fileattr.Log, which it sets if need be.
+
+const (
+	// maxLogWait is how long an open waits for other mounts' lines. It then reads those that are published.
+	maxLogWait = 2 * time.Second
+	// logMarkTime is how long after its change time a version counts as a log, so that finished logs cost nothing.
+	logMarkTime = time.Hour
+	// logMarkRenewal is the age at which a writer sets the attribute again. The rest is a margin for wrong clocks.
+	logMarkRenewal = 10 * time.Minute
+)
+
+// endOfLog is the request of a reader's open. No write reaches its byte, so it takes no right that a writer needs,
+// except that to append.
+var endOfLog = writelease.Request{Mode: writelease.Read, Start: writelease.End - 1, End: writelease.End, ReadOnly: true}
+
+// isMarkedWithin reports whether a version is a log that has changed within some time.
+func isMarkedWithin(version *client.Attr, age time.Duration) bool {
+	return *private.IsLog(version) && version.Ctime > eggs.TimeOf(time.Now().Add(-age))
+}
+
+// markLog precedes a write. A failure does not concern the writer, whose next version has the attribute. io is held.
+func (f *changeable) markLog(appends bool) {
+	isLog := appends || *private.IsLog(&f.base) && f.changes.Continues()
+	if !isLog || f.id == 0 || !f.hasName() || isMarkedWithin(&f.base, logMarkRenewal) {
+		return
+	}
+	mark := &private.SetXattr{Name: fileattr.Log, Value: fileattr.Value[uint64](f.id)}
+	if err := private.Of(f.fs.client).ChangeXattr(f.forWriters(), f.id, mark); err != nil {
+		f.fs.log.Warn("other mounts may read a log without its last lines", "path", f.path(), "err", err)
+	}
+	f.changeBase(func(base *client.Attr) {
+		*private.IsLog(base) = true
+		base.Ctime = eggs.TimeOf(time.Now())
+	})
+}
+
+// hasUnpublishedLines reports whether the changes are appends, or a little that the next poll would publish as a log's.
+// Anything else may be a copy in progress. io is held.
+func (f *changeable) hasUnpublishedLines() bool {
+	if f.changes.Appends() {
+		return f.state.unpublished()
+	}
+	return f.changes.Bytes() <= writeback.LogBytes && f.dueWriteback() == writeback.PublishLog
+}
+
+// refusesReader reports whether the recall for a read-only descriptor must publish nothing. A refusal ends the request,
+// so one of several appenders never refuses. io is held.
+func (f *changeable) refusesReader(q writelease.Request) bool {
+	if q.Start == endOfLog.Start && !f.hasUnpublishedLines() {
+		return f.lease.State().Rights.Shared != writelease.Append
+	}
+	return !f.lease.Is(leasing.InPlace) && f.state.unpublished()
+}
+
+// catchUpToLines follows catchUpToOpen for a reader. It has other mounts publish what they have added to a log, and
+// shows that. io must not be held.
+func (f *file) catchUpToLines(ctx context.Context, uid uint32) error {
+	c, at := f.changeable.Load(), f.info().at
+	if c == nil || !c.isLog.Load() || f.lease.State().Rights.IsAll() || !f.fs.mayRecallIn(at.dir) {
+		return nil
+	}
+	f.io.RLock()
+	target := registration.LeaseTarget{Kind: writelease.Changeable, Dir: at.dir, Name: at.name, File: c.identity()}
+	f.io.RUnlock()
+	q := endOfLog
+	q.UID = uid
+	f.fs.askHolders(ctx, target, q, maxLogWait)
+	if err := f.catchUpToOpen(ctx); err != nil || !f.hasWriters() || f.isMapped() {
+		return err
+	}
+	f.settle(pagecache.Open)
+	f.io.RLock()
+	size := f.body.Size()
+	f.io.RUnlock()
+	f.pages.ForceSize(size, f.lastByte(size)) // the kernel ignores the size in any answer that overlaps an append
+	return nil
+}
+
+// mayRecallIn reports whether other mounts may have leases in a directory, and this one may ask for them.
+func (fs *FS) mayRecallIn(dir eggs.InodeID) bool {
+	return fs.OthersMayCreate(dir) && fs.client.SharesLocks() && !fs.locks.cluster.isReadOnly()
+}

@@ -1,0 +1,119 @@
+package vfs
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/wire"
+)
+
+// opensWith checks what a new reader gets.
+func (m *testFS) opensWith(name, want string) {
+	m.t.Helper()
+	h := m.open(name, unix.O_RDONLY)
+	defer h.Release()
+	m.reads(h, want)
+}
+
+// TestReaderGetsUnpublishedLines: `cp log log.1 && : >log` lost the lines that another mount had not published yet. The
+// file need not have been a log before, and may have been idle for long.
+func TestReaderGetsUnpublishedLines(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.putElsewhere("log", "one\n")
+		h, reader, want := m.open("log", toAppend), m.second(), "one\n"
+		for _, before := range []func(){
+			func() {},
+			func() {},
+			func() { time.Sleep(2 * logMarkTime) },
+			func() { reader.closeFile(reader.open("log", unix.O_WRONLY|unix.O_TRUNC)); want = "" },
+		} {
+			before()
+			reader.opensWith("log", want)
+			m.append(h, "line\n")
+			want += "line\n"
+			reader.opensWith("log", want)
+		}
+	})
+}
+
+// TestReaderGetsLinesOfAllMounts: an appender that has nothing to publish does not end the request for the others.
+func TestReaderGetsLinesOfAllMounts(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.appendLine("log", "")
+		idle, busy := m.second(), m.second()
+		h := idle.open("log", toAppend)
+		idle.append(h, "one\n")
+		busy.append(busy.open("log", toAppend), "two\n")
+		idle.ok(h.Fsync())
+		m.opensWith("log", "one\ntwo\n")
+	})
+}
+
+// TestReaderGetsLinesOfRedirection: the output of `job > out` counts as a log once a poll has published it.
+func TestReaderGetsLinesOfRedirection(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		h := m.open("out", unix.O_WRONLY|unix.O_TRUNC)
+		m.writeAt(h, 0, "one\n")
+		time.Sleep(pollInterval)
+		m.Poll()
+		m.writeAt(h, 4, "two\n")
+		m.second().opensWith("out", "one\ntwo\n")
+	})
+}
+
+// TestReaderPublishesNoCopy: a copy over a log stays invisible, however it has opened the file.
+func TestReaderPublishesNoCopy(t *testing.T) {
+	for _, flags := range []uint32{unix.O_WRONLY | unix.O_TRUNC, unix.O_WRONLY, unix.O_RDWR} {
+		runChangeable(t, func(m *testFS) {
+			m.appendLine("log", "one\n")
+			m.writeAt(m.open("log", flags), 0, "half of a copy")
+			m.second().opensWith("log", "one\n")
+		})
+	}
+}
+
+// TestReaderOutlastsSilentAppender: the open gives up after maxLogWait, and reads the published lines.
+func TestReaderOutlastsSilentAppender(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		b.appendLine("log", "one\n")
+		b.append(b.open("log", toAppend), "two\n")
+		b.cut(true)
+		defer b.cut(false)
+		time.Sleep(time.Second)
+		e := a.lookupInRoot(Caller{}, "log")
+		start := time.Now()
+		h, err := a.Open(a.ctx, Caller{}, e.ID, unix.O_RDONLY)
+		if a.ok(err); time.Since(start) > maxLogWait+fewRequests {
+			t.Errorf("the open has waited for %v", time.Since(start))
+		}
+		a.reads(h, "one\n")
+	})
+}
+
+// TestOnlyRecentLogsCostCommits: beside another mount's writer, other files are read as in a quiet directory.
+func TestOnlyRecentLogsCostCommits(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.appendLine("old log", "text")
+		time.Sleep(logMarkTime + time.Minute)
+		m.put("plain", 0, 0, "text")
+		m.appendLine("log", "text")
+		m.writeAt(m.open("busy", unix.O_WRONLY|unix.O_TRUNC), 0, "text")
+		time.Sleep(5 * time.Second) // for the return of the delegation
+		reader := m.second()
+		var commits atomic.Int32
+		m.world.AfterRequest(func(method wire.Method) {
+			if method == wire.MethodShard {
+				commits.Add(1)
+			}
+		})
+		for _, name := range []string{"plain", "old log", "log"} {
+			reader.open(name, unix.O_RDONLY).Release()
+			if n := commits.Load(); (n > 0) != (name == "log") {
+				t.Errorf("%d commits after the open of %q", n, name)
+			}
+		}
+	})
+}

@@ -1,0 +1,76 @@
+package vfs
+
+import (
+	"context"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
+	"eggsfs/internal/mount/closing"
+)
+
+// A program that has called fsync(2) relies on finding those bytes under their name after a crash. So a writer's
+// fsync(2) publishes a write-once file, too. A file that is written again afterwards is a log or a database. It is
+// changeable until its writers have closed it, so that its versions share their spans and its inode number, and are
+// thinned. Other mounts go by the directory's policy: they find it finished, and may replace it.
+
+var errOverwritten = eggs.E("", eggs.Conflict, "another mount has overwritten the file since its last fsync(2)")
+
+// publishSynced is the fsync(2) of a writer. io is held.
+func (f writeOnce) publishSynced(by origin) error {
+	if f.claim.Now().Taken { // write-behind refuses a replacement until it has reported its losses
+		if err := f.fs.syncFile(by.UID, 0); err != nil {
+			return err
+		}
+	}
+	err := f.apply(closing.LastClose, by)
+	f.publishedBySync = err == nil && !f.state.unpublished()
+	return err
+}
+
+// continueSynced precedes a change through a handle, which may be nil. io is held.
+func (f *file) continueSynced(ctx context.Context, h *Handle) error {
+	continues := f.publishedBySync && !f.isChangeable() && f.stateFor(h) == clean
+	if !continues || f.body.Size() == 0 || !f.hasName() || f.err != nil { // an empty file may be written anyway
+		return nil
+	}
+	return errkind.IgnoreNotExist(f.mode().allowChanges(ctx)) // the lease finds out that a collected file has no name
+}
+
+// isSyncedAndOpen reports whether fsync(2) has published the file, and a writer other than h has not closed it yet.
+// Further writers on this mount then join that one, as they would have before the fsync(2). h may be nil. io is held.
+func (f *file) isSyncedAndOpen(h *Handle) bool {
+	return f.publishedBySync && f.writers.AnyUnclosed(func(other *Handle) bool { return other != h })
+}
+
+// admitsWriters is isSyncedAndOpen for a file that may be nil, and whose io is not held.
+func (f *file) admitsWriters() bool {
+	if f == nil {
+		return false
+	}
+	f.io.RLock()
+	defer f.io.RUnlock()
+	return f.isSyncedAndOpen(nil) && f.body.Size() > 0
+}
+
+// checkNotOverwritten fails if a synced file has lost its name to another mount's O_TRUNC. A local disk would have kept
+// the later writes in the file, so their writer must not be told that they are safe. io is held.
+func (f *file) checkNotOverwritten() error {
+	if !f.publishedBySync {
+		return nil
+	}
+	e, err := f.fs.entryAt(f.fs.ctx, f.info().at)
+	if e.Attr != nil && areVersions(e.Attr, &f.base) {
+		return f.staleError(errOverwritten)
+	}
+	return err
+}
+
+// isContinuation reports whether an entry is a later version of the file that is being replaced. Another mount's writer
+// publishes those after its fsync(2), and they move no write-once lease. io is held.
+func (f writeOnce) isContinuation(e client.Entry) bool {
+	if e.Attr == nil || e.Attr.First == 0 {
+		return false
+	}
+	return e.Attr.First == nodeOf(&f.base) || e.Attr.First == f.lease.State().File
+}

@@ -1,0 +1,151 @@
+package vfs
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/mount/closing"
+	"eggsfs/internal/testing/fstest"
+)
+
+// saveAsReader is the fsync(2) of a program that only reads the file. It makes a checkpoint of a write-once file.
+func (m *testFS) saveAsReader(h *Handle) {
+	m.t.Helper()
+	m.ok(h.file.makeDurable(origin{Caller{UID: h.uid}, &Handle{flags: unix.O_RDONLY}}))
+}
+
+// syncTwice returns the handle of a write-once file that has become changeable, and has the content "one two ".
+func (m *testFS) syncTwice(name string) *Handle {
+	m.t.Helper()
+	h := m.open(name, unix.O_WRONLY|unix.O_TRUNC)
+	for i, part := range []string{"one ", "two "} {
+		m.writeAt(h, 4*i, part)
+		m.ok(h.Fsync())
+	}
+	m.published(name, "one two ")
+	return h
+}
+
+// TestFsyncPublishes: what a writer's fsync(2) has acknowledged has its name after the writer is killed. In a
+// write-once directory it was only a checkpoint, which expired.
+func TestFsyncPublishes(t *testing.T) {
+	for name, run := range map[string]func(*testing.T, func(*testFS)){
+		"write-once": runWriteOnce, "changeable": runChangeable,
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(m *testFS) {
+				m.putElsewhere("f", "old")
+				h := m.syncTwice("f")
+				h.file.io.Lock()
+				h.file.on(closing.Crash)
+				h.file.io.Unlock()
+				h.Release()
+				m.has("f", "one two ")
+
+				m.ok(m.open("empty", unix.O_WRONLY).Fsync())
+				m.published("empty", "")
+			})
+		})
+	}
+}
+
+// TestReadersFsyncPublishesNothing: `sync f` beside a copy does not show half of it.
+func TestReadersFsyncPublishesNothing(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		m.writeAt(m.open("f", unix.O_WRONLY), 0, "half")
+		m.ok(m.open("f", unix.O_RDONLY).Fsync())
+		m.isAbsent("f")
+	})
+}
+
+// TestSyncedFileAdmitsWritersUntilClose: a second descriptor joins the file as it does before the fsync(2). After the
+// last close the file is finished, also while a reader keeps it open. An open with O_RDWR must succeed then, or
+// Python's zipfile would replace the file.
+func TestSyncedFileAdmitsWritersUntilClose(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		h := m.open("f", toAppend)
+		m.append(h, "one ")
+		m.ok(h.Fsync())
+		m.appendLine("f", "two ")
+		m.appendLine("f", "three")
+		reader := m.open("f", unix.O_RDONLY)
+		m.closeFile(h)
+		m.published("f", "one two three")
+
+		for _, mount := range []*testFS{m, m.second()} {
+			e := mount.lookupInRoot(Caller{}, "f")
+			_, err := mount.openFound(dentry{eggs.Root, "f"}, e, toAppend)
+			m.fails("append", err, eggs.ReadOnly)
+			again := mount.open("f", unix.O_RDWR)
+			m.fails("write", again.Write(Caller{}, []byte("x"), 0, unix.O_RDWR, false), eggs.ReadOnly)
+			again.Release()
+		}
+		m.reads(reader, "one two three")
+	})
+}
+
+// TestOverwriteOfSyncedFile: another mount's copy wins although the first writer publishes more versions meanwhile.
+// That writer is told that its later bytes have no name. After a removal it is not, as on a local disk.
+func TestOverwriteOfSyncedFile(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		h, other := m.syncTwice("f"), m.second()
+		copied := other.open("f", unix.O_WRONLY|unix.O_TRUNC)
+		other.writeAt(copied, 0, "copy")
+		m.writeAt(h, 8, "three ")
+		m.ok(h.Fsync())
+		other.closeFile(copied)
+		m.published("f", "copy")
+		m.writeAt(h, 14, "four")
+		m.fails("fsync", h.Fsync(), eggs.Stale)
+		h.Release()
+		m.has("f", "copy", "one two three four")
+
+		h = m.syncTwice("removed")
+		m.ok(other.Unlink(Caller{}, eggs.Root, "removed"))
+		m.writeAt(h, 8, "three")
+		m.ok(h.Fsync())
+		m.closeFile(h)
+	})
+}
+
+// TestSyncedFileTakesNoMoreSpace: the versions of a write-once file that is synced on its way share their spans, and
+// are thinned like those of a changeable file.
+func TestSyncedFileTakesNoMoreSpace(t *testing.T) {
+	var retained [2][2]int
+	for i, changeable := range []bool{false, true} {
+		runWaiting(t, changeable, func(m *testFS) {
+			m.config.Limits.FileMemory = 4 << 20
+			h, off := m.open("f", unix.O_WRONLY|unix.O_TRUNC), 0
+			for _, size := range []int{3 << 19, 100_000, 100_000, 100_000} {
+				m.writeAt(h, off, string(fstest.Pattern(size, byte(off))))
+				m.ok(h.Fsync())
+				off += size
+			}
+			m.closeFile(h)
+			retained[i][0] = m.retainedBytes()
+			m.collectAfter(time.Hour)
+			retained[i][1] = m.countVersions("f")
+		})
+	}
+	if retained[0][0] > retained[1][0] || retained[0][1] > retained[1][1] {
+		t.Errorf("retained bytes, and versions after an hour: %v if write-once, %v if changeable", retained[0], retained[1])
+	}
+}
+
+// TestFinalFsyncSendsNothingTwice: a stream that is synced at its end is uploaded once, and has one version.
+func TestFinalFsyncSendsNothingTwice(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		h, content := m.open("f", unix.O_WRONLY|unix.O_TRUNC), strings.Repeat("x", 1<<20)
+		m.writeAt(h, 0, content)
+		m.ok(h.Fsync())
+		m.closeFile(h)
+		if v, err := m.other.Versions(m.ctx, eggs.Root, "f"); len(v) != 1 || v[0].Target != h.node {
+			t.Errorf("the versions are %+v, %v; want only the stream %v", v, err, h.node)
+		}
+		m.has("f", content)
+	})
+}
