@@ -85,7 +85,7 @@ func destination(fsys *eggsfs.FS, p, name string) (string, error) {
 		return strings.TrimPrefix(at+"/"+name, "./"), nil
 	case err != nil && eggs.KindOf(err) != eggs.NotExist:
 		return "", ErrorFromFS(err)
-	case strings.HasSuffix(p, "/"):
+	case strings.HasSuffix(p, "/"), strings.HasSuffix(p, "/."):
 		return "", &eggs.Error{Op: "eggs", Name: p, Kind: eggs.NotDir}
 	}
 	return EntryName(fsys, p)
