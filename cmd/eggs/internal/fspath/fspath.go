@@ -61,6 +61,32 @@ func EntryName(fsys *eggsfs.FS, p string) (string, error) {
 	return Name(fsys, p)
 }
 
+// CheckNoDots fails if one of the paths, absolute or not, ends with the name "." or "..". Whoever writes "DIR/." means
+// the content of DIR, so DIR itself must be neither removed nor moved.
+func CheckNoDots(paths ...string) error {
+	for _, p := range paths {
+		if name := path.Base(p); p != "" && (name == "." || name == "..") {
+			return SyntaxError{fmt.Errorf(`%s: "." and ".." are neither removed nor moved: name the directory`,
+				display.Quote(p))}
+		}
+	}
+	return nil
+}
+
+// SourceName is EntryName for what is to be moved or removed. It fails with Kind NotDir for a final slash after
+// anything but a directory. A symlink to a directory is none, since the symlink itself would be affected.
+func SourceName(fsys *eggsfs.FS, p string) (string, error) {
+	name, err := EntryName(fsys, p)
+	if err != nil || !strings.HasSuffix(p, "/") {
+		return name, err
+	}
+	info, err := fsys.Lstat(name)
+	if err == nil && !info.IsDir() {
+		err = eggs.NotDir
+	}
+	return name, ErrorAt(p, err)
+}
+
 // Destination returns the new name of something that is called name and goes to p: it keeps its name in p if p is a
 // directory, or a symlink to one, and becomes p otherwise. It applies CheckNew.
 func Destination(fsys *eggsfs.FS, p, name string) (string, error) {

@@ -24,11 +24,13 @@ A file that is replaced becomes an old version. The rename is atomic: the name
 always exists, and a reader sees either the old content or the new.
 A directory moves in one step, regardless of its size.
 If FROM and TO are hard links to one file, FROM is removed.
+FROM must not end in "." or "..", and may have a final slash only if it is a directory.
 Nothing moves between volumes: use 'eggs cp' and 'eggs rm'.
 If a directory inherits weaker policies at TO, such as a shorter retention, that is
 reported on standard error, and needs a confirmation on a terminal.
 
 ` + cli.ExitCodes,
+		PreRunE: func(_ *cobra.Command, a []string) error { return fspath.CheckNoDots(a[0]) },
 		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			losses, err := moveLosses(ctx, c, a[0], a[1])
 			if err != nil && !cli.PathKinds[eggs.KindOf(err)] { // move explains a bad path
@@ -81,7 +83,7 @@ func moveLosses(ctx context.Context, c *client.Client, from, to string) ([]strin
 }
 
 func move(fsys *eggsfs.FS, from, to string, noReplace bool) error {
-	old, err := fspath.EntryName(fsys, from)
+	old, err := fspath.SourceName(fsys, from)
 	if err != nil {
 		return err
 	}
