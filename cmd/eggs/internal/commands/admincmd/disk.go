@@ -60,6 +60,7 @@ func diskRowOf(ctx context.Context, m *membership.View, f *wire.DiskFact) diskRo
 	if s != nil {
 		r.Served = true
 		r.Path, r.Drive = s.Path, s.Drive
+		r.Class = display.Class(s.Class) // the facts keep the class with which the disk was first served
 		r.Capacity, r.Free, r.Blocks = s.Capacity, s.Free, s.Blocks
 	}
 	if scrub := s.GetScrub(); scrub != nil {

@@ -86,3 +86,18 @@ func TestDisksOfDownNode(t *testing.T) {
 		t.Errorf("%q is not in\n%s", want, &out)
 	}
 }
+
+// TestDiskRowClass: a disk that was marked after its first start was still listed as "any".
+func TestDiskRowClass(t *testing.T) {
+	f := &wire.DiskFact{Id: 1, Node: 2}
+	st := &client.ClusterStatus{
+		Routes: &wire.Routes{Nodes: []*wire.RouteNode{{Id: 2}}},
+		Nodes: []*wire.NodeStatus{{
+			Id: 2, Facts: &wire.Facts{Version: 1, Disks: []*wire.DiskFact{f}},
+			Disks: []*wire.DiskStatus{{Id: 1, Class: uint32(eggs.ClassHDD)}},
+		}},
+	}
+	if r := diskRowOf(t.Context(), membership.FromStatus(nil, st), f); r.Class != "hdd" {
+		t.Errorf("the row is %+v", r)
+	}
+}
