@@ -15,10 +15,11 @@ import (
 
 // setting is the value that was given for one flag, as a flag, in the environment or in the file.
 type setting struct {
-	from  string   // for people: "--join", "EGGS_JOIN", "node.yaml:3"
-	texts []string // several for a list
-	exact bool     // each text is one value, and need not be split
-	none  bool     // the value is an empty list, which means "none"
+	from   string   // for people: "--join", "EGGS_JOIN", "node.yaml:3"
+	texts  []string // several for a list
+	exact  bool     // each text is one value, and need not be split
+	none   bool     // the value is an empty list, which means "none"
+	inFile bool
 }
 
 // empty reports whether there is a name without a value. Templates and scripts produce that when a variable of theirs
@@ -27,9 +28,10 @@ func (s *setting) empty() bool { return len(strings.TrimSpace(strings.Join(s.tex
 
 // settings has the given settings by the name of the flag. A flag wins over the environment, and that over the file.
 type settings struct {
-	flags  *pflag.FlagSet
-	schema *configfile.Schema
-	given  map[string]*setting
+	flags   *pflag.FlagSet
+	schema  *configfile.Schema
+	given   map[string]*setting
+	hasFile bool
 	// blank has the lists that were given without a value. They set nothing, which is probably a mistake.
 	blank map[string]*setting
 	// odd has a message for each unknown variable that looks like a setting, and for each value that has no effect.
@@ -117,10 +119,11 @@ func unquote(v string) string {
 }
 
 func (s *settings) readFile(path string) error {
+	s.hasFile = true
 	return s.schema.Read(path, func(e configfile.Entry) error {
 		s.set(e.Name, &setting{
 			from: fmt.Sprintf("%s:%d", path, e.Line), texts: e.Values,
-			exact: e.List, none: e.List && len(e.Values) == 0,
+			exact: e.List, none: e.List && len(e.Values) == 0, inFile: true,
 		})
 		return nil
 	})

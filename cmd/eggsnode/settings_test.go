@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -85,6 +86,8 @@ func TestSettingsAsWritten(t *testing.T) {
 		{"disk: /d1", "", "", disks, "/d1"},
 		{"disk: /d1,/d2", "", "", disks, d12},
 		{"disk: [/d1, '/d 2,class=ssd']", "", "", disks, "/d1 /d 2**"},
+		{"disk: [/d1,class=hdd]", "", "", disks, "/d1*"}, // YAML reads two items
+		{"disk: [/d1,class=hdd, /d2, /d3, Class=SSD]", "", "", disks, "/d1* /d2 /d3**"},
 		{"disk:\n- path: /d1\n  class: HDD\n- path: /d2", "", "", disks, "/d1* /d2"},
 		{"", "EGGS_DISK=/d1", "", disks, "/d1"},
 		{"", "EGGS_DISK=/d1:/d2", "", disks, d12},
@@ -148,6 +151,8 @@ func TestSettingsRefused(t *testing.T) {
 		{"advertise: 10.0.0.1", "", "", []string{"--advertise 10.0.0.1", "HOST:PORT"}}, // the port may be another
 		{"listen: [a:1]", "", "", []string{"listen", "plain value"}},
 		{"disk:", "", "", []string{"names no disk"}},
+		{"disk: [class=hdd, /d1]", "", "", []string{"class=hdd", "n.yaml:1", "PATH"}},
+		{"disk: [/d1,class=tape]", "", "", []string{"class=tape"}},
 		{"disk: /d1,clas=hdd", "", "", []string{"clas=hdd"}},
 		{"disk: [{path: /d1, clas: hdd}]", "", "", []string{"line 1", "clas"}},
 		{"http: off\ngc-interval: 60", "", "", []string{"gc-interval 60", "n.yaml:2", "unit"}},
@@ -297,5 +302,21 @@ func TestCheck(t *testing.T) {
 	}
 	if _, err := os.Stat(cfg.Data); !os.IsNotExist(err) || cfg.GCInterval != 2*time.Minute {
 		t.Error("a check made the data directory, or read another interval")
+	}
+}
+
+// TestOrigins: the data directory learns whether there is a file, and which values are the file's.
+func TestOrigins(t *testing.T) {
+	const yaml = "http: off\nreserve: 1MiB\nscrub-rate: 1MiB\nrepair-rate:"
+	cfg, _, err := given(t, yaml, []string{"EGGS_RESERVE=2MiB"}, []string{"--scrub-rate=2MiB"})
+	require.NoError(t, err)
+	want := map[string]bool{"http": true, "reserve": false, "scrub-rate": false, "data": false}
+	if !cfg.Origins.HasFile || !maps.Equal(cfg.Origins.InFile, want) {
+		t.Errorf("got %+v, want %v", cfg.Origins, want)
+	}
+	for yaml, want := range map[string]bool{"": false, "# only a comment": true} {
+		if cfg, _, err := given(t, yaml, nil, nil); err != nil || cfg.Origins.HasFile != want {
+			t.Errorf("%q: %+v, %v", yaml, cfg.Origins, err)
+		}
 	}
 }

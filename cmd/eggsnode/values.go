@@ -185,7 +185,8 @@ func (r *reader) disks() (all []node.Disk, err error) {
 }
 
 // diskTexts returns "PATH[,class=…]" for each disk. One text may hold several, with commas, colons or
-// blanks between them; a part with "=" belongs to the path before it.
+// blanks between them; a part with "=" belongs to the path before it. That path may be in the previous text, since
+// YAML reads [/mnt/d1,class=hdd] as two items.
 func (r *reader) diskTexts() (all []string) {
 	s := r.given["disk"]
 	if s == nil {
@@ -200,7 +201,7 @@ func (r *reader) diskTexts() (all []string) {
 			trimmed := strings.TrimSpace(part)
 			switch {
 			case trimmed == "":
-			case i == 0:
+			case i == 0 && !strings.HasPrefix(strings.ToLower(trimmed), "class="):
 				all = append(all, home(part))
 			case strings.Contains(trimmed, "=") && len(all) > 0:
 				all[len(all)-1] += "," + strings.ToLower(trimmed)

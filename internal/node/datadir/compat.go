@@ -7,6 +7,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"eggsfs/internal/blockstore/disk"
 )
@@ -58,3 +59,7 @@ func (id *Identity) inferRecorded() {
 		id.Recorded = id.Advertised()
 	}
 }
+
+// isMisreadClass reports whether a disk is the folder that releases up to 0.9 made of the second item of
+// "disk: [/mnt/d1,class=hdd]".
+func isMisreadClass(path string) bool { return strings.HasPrefix(filepath.Base(path), "class=") }

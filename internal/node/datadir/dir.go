@@ -62,6 +62,7 @@ func (id *Identity) clone() *Identity {
 	c := *id
 	c.Disks, c.Absent = slices.Clone(id.Disks), slices.Clone(id.Absent)
 	c.Peers, c.Groups, c.Hosted = slices.Clone(id.Peers), slices.Clone(id.Groups), maps.Clone(id.Hosted)
+	c.FromFile = slices.Clone(id.FromFile)
 	if id.Backup != nil {
 		c.Backup = new(*id.Backup)
 	}

@@ -11,9 +11,10 @@
 //	state/             the Pebble store of all groups
 //	blocks/00 …        simulated disks, unless --disk names real ones
 //
-// [Setup] merges the settings of a start with the remembered ones, and decides whether a new directory founds a
-// cluster. The resulting [Dir] serializes all later changes of node.json. The directory may be moved (move.go), and
-// disks are recognised by their identity at any configured path (disk_match.go).
+// [Setup] merges the settings of a start with the remembered ones, resets some whose line was deleted from the
+// settings file (reset.go), and decides whether a new directory founds a cluster. The resulting [Dir] serializes all
+// later changes of node.json. The directory may be moved (move.go), and disks are recognised by their identity at any
+// configured path (disk_match.go).
 //
 // The package opens neither the log, the state nor the disks.
 package datadir

@@ -51,6 +51,7 @@ type Identity struct {
 	Epoch    int64  `json:"epoch,omitempty"`    // grows while the directory is in use, see Dir.AdvanceEpoch
 	Recorded string `json:"recorded,omitempty"` // the address with which the node last enrolled
 	DiskLimits
+	FromFile []string `json:"from_file,omitempty"` // the resettable settings whose values came from the settings file
 
 	BackupsOff bool             `json:"backups_off,omitempty"`
 	Backup     *backup.Schedule `json:"backup,omitempty"`  // nil: on a data disk, unless BackupsOff
@@ -58,8 +59,6 @@ type Identity struct {
 
 	Damage *Damage           `json:"damage,omitempty"`
 	Check  *wire.CheckRecord `json:"check,omitempty"`
-
-	movedFrom string // the former location, if the directory has moved since the last start
 }
 
 // DiskLimits are the remembered settings that limit the use of the disks, as in config.Config.
@@ -90,6 +89,15 @@ func identityPath(data string) string { return filepath.Join(data, "node.json") 
 
 // Load reads node.json; nil without error when the directory is new.
 func Load(data string) (*Identity, error) {
+	id, err := readIdentity(data)
+	if id != nil {
+		id.relocate(data)
+	}
+	return id, err
+}
+
+// readIdentity is Load, but leaves the paths as they were written.
+func readIdentity(data string) (*Identity, error) {
 	fail := func(kind eggs.Kind, format string, a ...any) error {
 		return &eggs.Error{
 			Op: "node.Identity", Name: identityPath(data), Kind: kind, Err: fmt.Errorf(format, a...),
@@ -117,7 +125,6 @@ func Load(data string) (*Identity, error) {
 	if _, err := eggs.ParseNodeID(id.Node); err != nil {
 		return nil, fail(eggs.Corrupt, "node id %q", id.Node)
 	}
-	id.relocate(data)
 	id.inferRecorded()
 	return &id, nil
 }
