@@ -32,9 +32,9 @@ func versionOf(ctx context.Context) string {
 
 // GetObjectAcl reports full control for the owner of the bucket.
 func (b backend) GetObjectAcl(ctx context.Context, in *s3.GetObjectAclInput) (*s3.GetObjectAclOutput, error) {
-	_, err := b.HeadObject(ctx, &s3.HeadObjectInput{Bucket: in.Bucket, Key: in.Key, VersionId: new(versionOf(ctx))})
+	err := b.CheckReadable(ctx, &s3.HeadObjectInput{Bucket: in.Bucket, Key: in.Key, VersionId: new(versionOf(ctx))})
 	if err != nil {
-		return nil, err
+		return nil, sendHeaders(ctx, err)
 	}
 	acl, err := b.bucketACL(ctx, *in.Bucket)
 	if err != nil {

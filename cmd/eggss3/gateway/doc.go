@@ -47,6 +47,7 @@
 //
 // A file's content never changes, so an ETag holds as long as the inode is the same: a copy that took the attribute
 // along, or a file that was rewritten, has another inode. A file without a valid ETag has one made of its inode.
+// A HEAD adds its MD5 to the metadata, where s3cmd and rclone look for it: see md5.go.
 // A directory with a valid ETag is an object itself, whose key ends with a slash.
 //
 // # Versions

@@ -93,10 +93,24 @@ func contentType(key string, a *client.Attr) *string {
 	return pointer(defaultType)
 }
 
-// HeadObject describes an object.
+// HeadObject describes an object. It fails if it can't compute an MD5 that is due, or a sync would skip the object.
 func (g *Gateway) HeadObject(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObjectOutput, error) {
-	out, _, err := g.head(ctx, in)
-	return out, err
+	out, s, err := g.head(ctx, in)
+	if err != nil || !needsMD5(s.Attr) {
+		return out, err
+	}
+	sum, err := g.md5Of(ctx, s.Attr)
+	if err != nil {
+		return nil, g.fail(err)
+	}
+	addMD5(out.Metadata, s.Attr, sum)
+	return out, nil
+}
+
+// CheckReadable fails as HeadObject does for an object that is missing or forbidden, but reads no contents.
+func (g *Gateway) CheckReadable(ctx context.Context, in *s3.HeadObjectInput) error {
+	_, _, err := g.head(ctx, in)
+	return err
 }
 
 // head describes an object, and says where in it the bytes begin that the request asks for. It returns an S3 error.
@@ -121,6 +135,9 @@ func (g *Gateway) head(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObj
 		return nil, span{}, err
 	}
 	p := propsOf(a)
+	if needsMD5(a) {
+		dropMD5(p.Metadata)
+	}
 	if p.ContentType == nil {
 		p.ContentType = contentType(*in.Key, a)
 	}

@@ -14,13 +14,12 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"eggsfs/client"
-	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
 )
 
 // span is a range of an object.
 type span struct {
-	eggs.InodeID
+	*client.Attr
 	from, size int64
 	partial    bool   // the client asked for a range or a part
 	parts      *int32 // how many the object was uploaded in, if that was asked
@@ -28,7 +27,7 @@ type span struct {
 
 // spanOf returns the bytes that a request asks for: a range, a part or all. It returns an S3 error.
 func spanOf(a *client.Attr, ranged string, part *int32) (s span, err error) {
-	s = span{InodeID: a.ID, size: a.Size}
+	s = span{Attr: a, size: a.Size}
 	if part != nil {
 		var count int32
 		var ok bool
@@ -102,10 +101,10 @@ type content struct {
 // open returns the bytes of a span. Nothing beyond its end is fetched.
 func (g *Gateway) open(ctx context.Context, s span) (io.ReadCloser, error) {
 	if s.size == 0 {
-		private.Of(g.c).ReadQueue().Note(s.InodeID, 0) // as Open does
+		private.Of(g.c).ReadQueue().Note(s.ID, 0) // as Open does
 		return http.NoBody, nil
 	}
-	r, err := g.c.Open(ctx, s.InodeID)
+	r, err := g.c.Open(ctx, s.ID)
 	if err != nil {
 		return nil, err
 	}

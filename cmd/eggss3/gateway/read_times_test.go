@@ -9,13 +9,13 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
-// GetObject counts as a read, also of an empty object. HeadObject does not.
+// GetObject counts as a read, also of an empty object. HeadObject does not, even if it computes an MD5.
 func TestReadTimes(t *testing.T) {
 	s := newStore(t)
 	m := mount{s, s.w.Client()}
 	old := eggs.Time(1e9)
 	for key, contents := range map[string]string{"full": "x", "empty": "", "head": "x"} {
-		s.put(key, contents)
+		s.writeOnMount(key, contents, nil)
 		_, err := m.client.SetAttr(bg, m.attr(s.bucket, key).ID, client.SetAttr{Atime: &old})
 		require.NoError(t, err)
 	}

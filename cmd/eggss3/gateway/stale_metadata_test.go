@@ -26,6 +26,8 @@ func (s *store) wantMetadata(key, encoding string, want map[string]string) {
 	s.Helper()
 	h, err := s.HeadObject(s.ctx, &s3.HeadObjectInput{Bucket: new("bkt"), Key: &key})
 	require.NoError(s, err)
+	dropMD5(h.Metadata)
+	delete(h.Metadata, s3cmdAttrs)
 	if !maps.Equal(h.Metadata, want) || value(h.ContentEncoding) != encoding || *h.ContentType != "text/x" {
 		s.Errorf("%s has %v, encoding %q and type %q; want %v and %q",
 			key, h.Metadata, value(h.ContentEncoding), *h.ContentType, want, encoding)
