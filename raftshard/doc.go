@@ -78,6 +78,9 @@
 // names, but never shows those of another time. An edge that does not own its target says nothing about the target's
 // present state: it has moved, was undeleted, or is a removed directory.
 //
+// Since version 32 a directory records the latest end of a version that has expired (expired.go, docs/adr/0085). The
+// listing of a time has that, and the time since which the shard records it.
+//
 // A removed directory knows the edge by which it was removed, and inherits policies from the directory that has this
 // edge, removed or not. The collector keeps the edge as long as the directory is there, so that what is kept can be
 // found: see docs/adr/0017.

@@ -283,6 +283,7 @@ func (a *apply) removeEdge(v *wire.RemoveEdge) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.noteExpired(&p, eggs.Time(v.Time), s, v)
 	a.forget(&p, eggs.Time(v.Time), s, v.LeaveMarker)
 	return nil, nil
 }

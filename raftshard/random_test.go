@@ -208,7 +208,7 @@ func (w *randomShard) sum() uint32 {
 	h := crc32.New(castagnoli)
 	v.Scan(nil, nil, false, func(k, val []byte) bool {
 		switch k[0] {
-		case tableVersion, tableSessions, tableFence, tableState, tableLease, tableReserved, tableReservedBy:
+		case tableVersion, tableExpirySince, tableSessions, tableFence, tableState, tableLease, tableReserved, tableReservedBy:
 		default:
 			h.Write(k)
 			h.Write(val)

@@ -86,10 +86,11 @@ type DirectoryRecord struct {
 	RetainedIn    uint64   `protobuf:"fixed64,47,opt,name=retained_in,json=retainedIn,proto3" json:"retained_in,omitempty"`         // the directory in whose wire.RetainedSum these two count; 0: none
 	EarlierAccess [][]byte `protobuf:"bytes,48,rep,name=earlier_access,json=earlierAccess,proto3" json:"earlier_access,omitempty"`  // wire.EarlierAccess, oldest first
 	// Since protocol version 29.
-	MaxHistory    uint64 `protobuf:"varint,49,opt,name=max_history,json=maxHistory,proto3" json:"max_history,omitempty"`     // as in wire.HistoryPolicy
-	ErasedUntil   int64  `protobuf:"fixed64,50,opt,name=erased_until,json=erasedUntil,proto3" json:"erased_until,omitempty"` // as in wire.Attr
-	NearLimit     bool   `protobuf:"varint,51,opt,name=near_limit,json=nearLimit,proto3" json:"near_limit,omitempty"`        // it is in the index of such directories: see wire.Dirs
-	HasHomes      bool   `protobuf:"varint,52,opt,name=has_homes,json=hasHomes,proto3" json:"has_homes,omitempty"`           // as in wire.ShardsPolicy. Since protocol version 30
+	MaxHistory    uint64 `protobuf:"varint,49,opt,name=max_history,json=maxHistory,proto3" json:"max_history,omitempty"`        // as in wire.HistoryPolicy
+	ErasedUntil   int64  `protobuf:"fixed64,50,opt,name=erased_until,json=erasedUntil,proto3" json:"erased_until,omitempty"`    // as in wire.Attr
+	NearLimit     bool   `protobuf:"varint,51,opt,name=near_limit,json=nearLimit,proto3" json:"near_limit,omitempty"`           // it is in the index of such directories: see wire.Dirs
+	HasHomes      bool   `protobuf:"varint,52,opt,name=has_homes,json=hasHomes,proto3" json:"has_homes,omitempty"`              // as in wire.ShardsPolicy. Since protocol version 30
+	ExpiredUntil  int64  `protobuf:"fixed64,53,opt,name=expired_until,json=expiredUntil,proto3" json:"expired_until,omitempty"` // as in wire.Entries. Since protocol version 32
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -479,6 +480,13 @@ func (x *DirectoryRecord) GetHasHomes() bool {
 		return x.HasHomes
 	}
 	return false
+}
+
+func (x *DirectoryRecord) GetExpiredUntil() int64 {
+	if x != nil {
+		return x.ExpiredUntil
+	}
+	return 0
 }
 
 // SubtreeRecord is the usage that a subdirectory last reported to its parent.
@@ -2340,7 +2348,7 @@ var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xd0\v\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xf5\v\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2400,7 +2408,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\ferased_until\x182 \x01(\x10R\verasedUntil\x12\x1d\n" +
 	"\n" +
 	"near_limit\x183 \x01(\bR\tnearLimit\x12\x1b\n" +
-	"\thas_homes\x184 \x01(\bR\bhasHomesJ\x04\b\n" +
+	"\thas_homes\x184 \x01(\bR\bhasHomes\x12#\n" +
+	"\rexpired_until\x185 \x01(\x10R\fexpiredUntilJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +

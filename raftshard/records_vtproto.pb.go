@@ -49,6 +49,14 @@ func (m *DirectoryRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ExpiredUntil != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.ExpiredUntil))
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xa9
+	}
 	if m.HasHomes {
 		i--
 		if m.HasHomes {
@@ -2277,6 +2285,9 @@ func (m *DirectoryRecord) SizeVT() (n int) {
 	if m.HasHomes {
 		n += 3
 	}
+	if m.ExpiredUntil != 0 {
+		n += 10
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3863,6 +3874,16 @@ func (m *DirectoryRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.HasHomes = bool(v != 0)
+		case 53:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ExpiredUntil", wireType)
+			}
+			m.ExpiredUntil = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.ExpiredUntil = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

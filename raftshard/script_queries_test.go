@@ -225,6 +225,16 @@ func (s *script) answer(ans *wire.ShardAnswer, a *args) string {
 			b.WriteString(s.entry(e) + "\n")
 		}
 		end(x.ReadDir.End)
+		if a.has("expiry") {
+			until, since := "-", "always"
+			if x.ReadDir.ExpiredUntil != 0 {
+				until = s.time(x.ReadDir.ExpiredUntil)
+			}
+			if x.ReadDir.RecordedSince != alwaysRecorded {
+				since = s.time(x.ReadDir.RecordedSince)
+			}
+			fmt.Fprintf(&b, "expired-until=%s recorded-since=%s\n", until, since)
+		}
 	case *wire.ShardAnswer_GetSpans:
 		s.spans(&b, x.GetSpans)
 	case *wire.ShardAnswer_ListTransient:

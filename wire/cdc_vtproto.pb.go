@@ -1218,6 +1218,16 @@ func (m *HardUnlink) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Thinned {
+		i--
+		if m.Thinned {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.LeaveMarker {
 		i--
 		if m.LeaveMarker {
@@ -4170,6 +4180,9 @@ func (m *HardUnlink) SizeVT() (n int) {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.LeaveMarker {
+		n += 2
+	}
+	if m.Thinned {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -7836,6 +7849,26 @@ func (m *HardUnlink) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.LeaveMarker = bool(v != 0)
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Thinned", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Thinned = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

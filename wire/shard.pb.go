@@ -7138,6 +7138,7 @@ type RemoveSnapshotEdge struct {
 	// A hidden marker takes its place, if the version before it would otherwise seem to have lasted longer. Since
 	// version 29. Since version 30 an owned edge instead loses only its file: see SnapshotEdge.hidden.
 	LeaveMarker   bool `protobuf:"varint,8,opt,name=leave_marker,json=leaveMarker,proto3" json:"leave_marker,omitempty"`
+	Thinned       bool `protobuf:"varint,9,opt,name=thinned,proto3" json:"thinned,omitempty"` // thinning removes it, which does not advance Entries.expired_until. Since version 32
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7224,6 +7225,13 @@ func (x *RemoveSnapshotEdge) GetClearance() *Clearance {
 func (x *RemoveSnapshotEdge) GetLeaveMarker() bool {
 	if x != nil {
 		return x.LeaveMarker
+	}
+	return false
+}
+
+func (x *RemoveSnapshotEdge) GetThinned() bool {
+	if x != nil {
+		return x.Thinned
 	}
 	return false
 }
@@ -9653,6 +9661,7 @@ type RemoveEdge struct {
 	Removed       int64                  `protobuf:"varint,5,opt,name=removed,proto3" json:"removed,omitempty"`                            // as in RemoveSnapshotEdge, with the next two
 	Clearance     *Clearance             `protobuf:"bytes,6,opt,name=clearance,proto3" json:"clearance,omitempty"`                         // since version 16
 	LeaveMarker   bool                   `protobuf:"varint,7,opt,name=leave_marker,json=leaveMarker,proto3" json:"leave_marker,omitempty"` // since version 29
+	Thinned       bool                   `protobuf:"varint,8,opt,name=thinned,proto3" json:"thinned,omitempty"`                            // as in RemoveSnapshotEdge. Since version 32
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9732,6 +9741,13 @@ func (x *RemoveEdge) GetClearance() *Clearance {
 func (x *RemoveEdge) GetLeaveMarker() bool {
 	if x != nil {
 		return x.LeaveMarker
+	}
+	return false
+}
+
+func (x *RemoveEdge) GetThinned() bool {
+	if x != nil {
+		return x.Thinned
 	}
 	return false
 }
@@ -11366,12 +11382,17 @@ func (x *ReadDir) GetEpoch() uint64 {
 }
 
 type Entries struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Entries       []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
-	End           bool                   `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
-	Owner         uint64                 `protobuf:"fixed64,3,opt,name=owner,proto3" json:"owner,omitempty"`
-	Next          uint64                 `protobuf:"varint,4,opt,name=next,proto3" json:"next,omitempty"`                   // with at or dirs: the value of after for the next page
-	ByName        bool                   `protobuf:"varint,5,opt,name=by_name,json=byName,proto3" json:"by_name,omitempty"` // in that order; without it, a large directory needs OrderNames first
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Entries []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	End     bool                   `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	Owner   uint64                 `protobuf:"fixed64,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	Next    uint64                 `protobuf:"varint,4,opt,name=next,proto3" json:"next,omitempty"`                   // with at or dirs: the value of after for the next page
+	ByName  bool                   `protobuf:"varint,5,opt,name=by_name,json=byName,proto3" json:"by_name,omitempty"` // in that order; without it, a large directory needs OrderNames first
+	// Only with at. Since version 32.
+	// The latest end of a version whose edge retention or a purge has removed. A listing of an earlier time may lack names.
+	ExpiredUntil int64 `protobuf:"varint,6,opt,name=expired_until,json=expiredUntil,proto3" json:"expired_until,omitempty"`
+	// expired_until omits the removals up to this time. 1: it omits none that matters to at. 0: the node is older.
+	RecordedSince int64 `protobuf:"varint,7,opt,name=recorded_since,json=recordedSince,proto3" json:"recorded_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11439,6 +11460,20 @@ func (x *Entries) GetByName() bool {
 		return x.ByName
 	}
 	return false
+}
+
+func (x *Entries) GetExpiredUntil() int64 {
+	if x != nil {
+		return x.ExpiredUntil
+	}
+	return 0
+}
+
+func (x *Entries) GetRecordedSince() int64 {
+	if x != nil {
+		return x.RecordedSince
+	}
+	return 0
 }
 
 // Browse looks up a name in a directory, or lists it from the hash after, and requests a lease on the directory. A
@@ -15915,7 +15950,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04edge\x18\x03 \x01(\v2\x12.eggs.wire.EdgeRefR\x04edge\x12'\n" +
 	"\x03old\x18\x04 \x01(\v2\x15.eggs.wire.ObjectLockR\x03old\x12)\n" +
 	"\x04lock\x18\x05 \x01(\v2\x15.eggs.wire.ObjectLockR\x04lock\x12\x18\n" +
-	"\arelease\x18\x06 \x01(\bR\arelease\"\xed\x01\n" +
+	"\arelease\x18\x06 \x01(\bR\arelease\"\x87\x02\n" +
 	"\x12RemoveSnapshotEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -15924,7 +15959,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05owned\x18\x05 \x01(\bR\x05owned\x12\x18\n" +
 	"\aremoved\x18\x06 \x01(\x03R\aremoved\x122\n" +
 	"\tclearance\x18\a \x01(\v2\x14.eggs.wire.ClearanceR\tclearance\x12!\n" +
-	"\fleave_marker\x18\b \x01(\bR\vleaveMarker\"Q\n" +
+	"\fleave_marker\x18\b \x01(\bR\vleaveMarker\x12\x18\n" +
+	"\athinned\x18\t \x01(\bR\athinned\"Q\n" +
 	"\n" +
 	"MarkErased\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
@@ -16112,7 +16148,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x06R\x06volume\"#\n" +
 	"\x0fUnlockDirectory\x12\x10\n" +
-	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\xcf\x01\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\xe9\x01\n" +
 	"\n" +
 	"RemoveEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -16121,7 +16157,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06target\x18\x04 \x01(\x06R\x06target\x12\x18\n" +
 	"\aremoved\x18\x05 \x01(\x03R\aremoved\x122\n" +
 	"\tclearance\x18\x06 \x01(\v2\x14.eggs.wire.ClearanceR\tclearance\x12!\n" +
-	"\fleave_marker\x18\a \x01(\bR\vleaveMarker\"I\n" +
+	"\fleave_marker\x18\a \x01(\bR\vleaveMarker\x12\x18\n" +
+	"\athinned\x18\b \x01(\bR\athinned\"I\n" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
@@ -16260,13 +16297,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aby_name\x18\a \x01(\bR\x06byName\x12\x1d\n" +
 	"\n" +
 	"after_name\x18\b \x01(\tR\tafterName\x12\x14\n" +
-	"\x05epoch\x18\t \x01(\x04R\x05epoch\"\x8a\x01\n" +
+	"\x05epoch\x18\t \x01(\x04R\x05epoch\"\xd6\x01\n" +
 	"\aEntries\x12*\n" +
 	"\aentries\x18\x01 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04next\x18\x04 \x01(\x04R\x04next\x12\x17\n" +
-	"\aby_name\x18\x05 \x01(\bR\x06byName\"\xbe\x01\n" +
+	"\aby_name\x18\x05 \x01(\bR\x06byName\x12#\n" +
+	"\rexpired_until\x18\x06 \x01(\x03R\fexpiredUntil\x12%\n" +
+	"\x0erecorded_since\x18\a \x01(\x03R\rrecordedSince\"\xbe\x01\n" +
 	"\x06Browse\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +

@@ -6959,6 +6959,16 @@ func (m *RemoveSnapshotEdge) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Thinned {
+		i--
+		if m.Thinned {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.LeaveMarker {
 		i--
 		if m.LeaveMarker {
@@ -9156,6 +9166,16 @@ func (m *RemoveEdge) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Thinned {
+		i--
+		if m.Thinned {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.LeaveMarker {
 		i--
 		if m.LeaveMarker {
@@ -11036,6 +11056,16 @@ func (m *Entries) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.RecordedSince != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RecordedSince))
+		i--
+		dAtA[i] = 0x38
+	}
+	if m.ExpiredUntil != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ExpiredUntil))
+		i--
+		dAtA[i] = 0x30
 	}
 	if m.ByName {
 		i--
@@ -17901,6 +17931,9 @@ func (m *RemoveSnapshotEdge) SizeVT() (n int) {
 	if m.LeaveMarker {
 		n += 2
 	}
+	if m.Thinned {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -18722,6 +18755,9 @@ func (m *RemoveEdge) SizeVT() (n int) {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.LeaveMarker {
+		n += 2
+	}
+	if m.Thinned {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -19689,6 +19725,12 @@ func (m *Entries) SizeVT() (n int) {
 	}
 	if m.ByName {
 		n += 2
+	}
+	if m.ExpiredUntil != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ExpiredUntil))
+	}
+	if m.RecordedSince != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.RecordedSince))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -36353,6 +36395,26 @@ func (m *RemoveSnapshotEdge) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.LeaveMarker = bool(v != 0)
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Thinned", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Thinned = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -41062,6 +41124,26 @@ func (m *RemoveEdge) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.LeaveMarker = bool(v != 0)
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Thinned", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Thinned = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -44998,6 +45080,44 @@ func (m *Entries) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.ByName = bool(v != 0)
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ExpiredUntil", wireType)
+			}
+			m.ExpiredUntil = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ExpiredUntil |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RecordedSince", wireType)
+			}
+			m.RecordedSince = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RecordedSince |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

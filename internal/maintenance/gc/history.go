@@ -23,6 +23,7 @@ type history struct {
 	// outOfOrder is set in a budgetPass, a lostPass and expireErased, which remove edges between others. A budget needs
 	// their bytes.
 	outOfOrder bool
+	thins      bool // set in thinning.remove, whose removals leave past times complete
 
 	policy  eggs.SnapshotPolicy
 	inherit eggs.SnapshotPolicy // what directories below inherit
@@ -328,6 +329,7 @@ func (h *history) drop(ctx context.Context, e *wire.SnapshotEdge, c *wire.Cleara
 		RemoveSnapshotEdge: &wire.RemoveSnapshotEdge{
 			Dir: uint64(h.dir), Name: e.Name, Time: e.Time,
 			Target: e.Target, Owned: e.Owned, Removed: h.removed, Clearance: c, LeaveMarker: h.outOfOrder,
+			Thinned: h.thins,
 		},
 	}})
 	if len(h.verbs) == batch {
@@ -404,7 +406,7 @@ func (h *history) hardUnlink(ctx context.Context, e *wire.SnapshotEdge, c *wire.
 	_, err = h.g.c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_HardUnlink{
 		HardUnlink: &wire.HardUnlink{
 			Dir: uint64(h.dir), Name: e.Name, Time: e.Time,
-			Target: e.Target, Removed: h.removed, Clearance: c, LeaveMarker: h.outOfOrder,
+			Target: e.Target, Removed: h.removed, Clearance: c, LeaveMarker: h.outOfOrder, Thinned: h.thins,
 		},
 	}})
 	if refused(err) {

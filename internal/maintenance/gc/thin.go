@@ -147,6 +147,8 @@ func (t *thinning) thinnedOut(ctx context.Context, edges []*wire.SnapshotEdge) (
 
 // remove removes thin versions among successive edges. It leaves the last one, as it does not know when that ended.
 func (t *thinning) remove(ctx context.Context, edges []*wire.SnapshotEdge) (stay []*wire.SnapshotEdge, err error) {
+	t.thins = true
+	defer func() { t.thins = false }()
 	out, err := t.thinnedOut(ctx, edges)
 	if err != nil {
 		return nil, err
