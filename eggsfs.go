@@ -115,6 +115,7 @@ func (f *FS) WithContext(ctx context.Context) *FS { return &FS{f.c, ctx, f.root}
 
 // At returns the tree as it was at a time in the past. It can only be read, and has the permissions and owners of
 // today. How long removed and replaced files are kept is a policy of their directory: see 'eggs help policy set'.
+// Reading a directory fails once old versions of that time have expired there, but its remaining files can be opened.
 // A file that a budget has erased is listed, and opening it or reading its attributes fails.
 func (f *FS) At(t time.Time) *FS {
 	return &FS{f.c.At(max(eggs.TimeOf(t), 1)), f.ctx, f.root}

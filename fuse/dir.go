@@ -255,16 +255,18 @@ func (f *fileSystem) readDir(
 		}
 		return add(gofuse.DirEntry{Name: e.Name, Ino: nodes.Ino(e.Node), Mode: mode, Off: e.Offset})
 	}
+	var err error
 	switch h := f.handles.get(in.Fh); {
 	case h.snapshot != nil && found == nil:
-		return statusOf(h.snapshot.read(ctx, in.Offset, add, nil))
+		err = h.snapshot.read(ctx, in.Offset, add, nil)
 	case h.snapshot != nil:
-		return statusOf(h.snapshot.read(ctx, in.Offset, add, func(n *snapshotNode) { foundInSnapshot(ctx, n) }))
+		err = h.snapshot.read(ctx, in.Offset, add, func(n *snapshotNode) { foundInSnapshot(ctx, n) })
 	case h.dir == nil:
 		return gofuse.EBADF
 	case found == nil:
-		return statusOf(h.dir.Read(ctx, in.Offset, encode))
+		err = h.dir.Read(ctx, in.Offset, encode)
 	default:
-		return statusOf(h.dir.ReadPlus(ctx, in.Offset, encode, found))
+		err = h.dir.ReadPlus(ctx, in.Offset, encode, found)
 	}
+	return statusOf(f.noteRefusal(&in.InHeader, "readdir", "", err))
 }

@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"time"
 
@@ -296,7 +297,7 @@ func (f *fileSystem) replyBelow(
 
 // pastTime returns the node of a time in the .snapshot directory dir, which the kernel knows as node.
 func (f *fileSystem) pastTime(dir *snapshotNode, node uint64, name string) (*snapshotNode, error) {
-	at, relative, err := eggs.ParseTime(name, time.Now())
+	at, relative, err := eggs.ParseTime(strings.TrimSuffix(name, fileattr.PartialSuffix), time.Now())
 	if err != nil {
 		return nil, eggs.NotExist
 	}

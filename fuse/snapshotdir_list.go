@@ -3,7 +3,9 @@ package fuse
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -12,10 +14,13 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/history"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/mount/vfs"
 )
 
-// suggestedTimes are the names that a listing of a .snapshot directory shows, as far as the policy reaches back.
+// suggestedTimes are the names that a listing of a .snapshot directory shows, as far as the policy reaches back and
+// the directory can be listed. The latest comes first.
 var suggestedTimes = []string{"10m", "1h", "3h", "12h", "1d", "3d", "1w", "4w"}
 
 // snapshotListing is an open directory of a snapshot: what was asked for and not yet read.
@@ -41,6 +46,9 @@ func (l *snapshotListing) list(ctx context.Context, after uint64) (page []snapsh
 	if l.dir.tree == nil {
 		page, err = l.timesAndSnapshots(ctx)
 		return slices.DeleteFunc(page, func(e snapshotEntry) bool { return e.Cursor <= after }), true, err
+	}
+	if strings.HasSuffix(l.dir.when, fileattr.PartialSuffix) {
+		ctx = history.WithPartial(ctx)
 	}
 	asked := time.Now()
 	entries, _, end, err := l.dir.tree.ReadDir(ctx, l.dir.id, after, vfs.FirstPage, true)
@@ -68,6 +76,12 @@ func (l *snapshotListing) timesAndSnapshots(ctx context.Context) (all []snapshot
 			continue
 		}
 		n, err := f.pastTime(l.dir, l.node, name)
+		if err == nil {
+			err = client.CheckComplete(ctx, n.tree, dir)
+		}
+		if errors.As(err, new(history.IncompleteError)) {
+			break
+		}
 		if err != nil {
 			return nil, err
 		}

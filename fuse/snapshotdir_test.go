@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"os"
 	"strings"
 	"syscall"
@@ -12,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/wait"
 )
@@ -70,6 +72,34 @@ func TestSnapshotDirectories(t *testing.T) {
 	}
 	if got := r.sh("cat d/f; ls d"); got != "new\nf\nsub\n" {
 		t.Errorf("now is %q", got)
+	}
+}
+
+// TestSnapshotOfExpiredTime: a time of which versions had expired listed the other files, so cp(1) succeeded with a
+// part of the directory.
+func TestSnapshotOfExpiredTime(t *testing.T) {
+	r := newTestMount(t)
+	r.sh("echo kept > kept; echo gone > gone")
+	then := ".snapshot/" + timestamp()
+	r.sh("rm gone")
+	r.ok(r.m.fs.vfs.Sync())
+	_, err := gc.NewCollector(gc.Config{Client: r.api}).CollectNow(t.Context(), cmp.Or(r.root, eggs.Root), "gone")
+	r.ok(err)
+	_, err = os.ReadDir(r.path(then))
+	r.errno("the listing", err, syscall.EIO)
+	refused := r.m.fs.users.refusals.Of(uint32(os.Getuid()))
+	if len(refused) != 1 || !strings.Contains(refused[0].Cause, "the earliest time that can be listed is 2") {
+		t.Errorf("the status has the refusals %+v, want one that names a time", refused)
+	}
+	for run, want := range map[string]string{
+		"cat " + then + "/kept":       "kept\n",
+		"ls " + then + ",partial":     "kept\n",
+		"ls .snapshot/" + timestamp(): "kept\n",
+		"ls .snapshot":                "", // each suggested time is before the removal
+	} {
+		if got := r.sh(run); got != want {
+			t.Errorf("%s: %q, want %q", run, got, want)
+		}
 	}
 }
 

@@ -6,6 +6,8 @@ import "strings"
 const (
 	// SnapshotDir is the name under which a mount shows the past of a directory that has no such entry.
 	SnapshotDir = ".snapshot"
+	// PartialSuffix follows a time in SnapshotDir to list what remains of it, although old versions have expired.
+	PartialSuffix = ",partial"
 	// GatewayDir is where an S3 gateway keeps uploads, accounts and settings. The names of its temporary files begin
 	// with it.
 	GatewayDir = ".eggss3"

@@ -88,6 +88,7 @@ const (
 	NoSpace   Reason = "no-space"
 	PastTime  Reason = "past-time"
 	Denied    Reason = "denied"
+	Expired   Reason = "expired"    // a directory cannot be listed at a past time, since old versions have expired
 	OpenFiles Reason = "open-files" // the mount writes or locks too many files in one shard
 	Lost      Reason = "lost"       // a change that a program had made was lost, or not published
 	MoreLost  Reason = "more-lost"  // it stands for Count older losses, for which the list has no space

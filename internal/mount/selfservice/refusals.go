@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/history"
 	"eggsfs/internal/display"
 	"eggsfs/internal/lru"
 	"eggsfs/internal/model/acl"
@@ -64,6 +65,10 @@ func ReasonOf(err error, inPast bool) mountctl.Reason {
 			return mountctl.PastTime
 		}
 		return mountctl.Denied
+	case eggs.IO:
+		if errors.As(err, new(history.IncompleteError)) {
+			return mountctl.Expired
+		}
 	case eggs.TooLarge:
 		if openFilesLimit.MatchString(err.Error()) {
 			return mountctl.OpenFiles

@@ -309,11 +309,13 @@ func (m *model) outliveAllFiles() {
 	}
 	for round := 0; len(m.snapshots) > 0; round++ {
 		if round < 2 { // a purge of all shards takes long
+			past := m.listPast()
 			report, err := gc.NewCollector(gc.Config{Client: m.client}).CollectNow(m.ctx, 0, "")
 			if !report.Retained || !errors.Is(err, eggs.Permission) {
 				m.must(err)
 			}
 			m.checkSnapshots(true)
+			m.checkCompleteOrRefused(past)
 		}
 		m.dropSnapshot(m.someSnapshot())
 	}

@@ -22,6 +22,7 @@ import (
 //   - No operation takes redundancy from a file of a named snapshot (checkKeepsRedundancy).
 //   - The status is not healthy while a block is missing, and all damage is repaired (settle).
 //   - The same holds for open files, which also survive the loss of a node (job.risk), and hold up no drain.
+//   - After a purge, a past time lists what it did before, or is refused (checkCompleteOrRefused).
 //   - Nothing leaks (checkNothingLeaks).
 //
 // Those of dry runs, backups and named snapshots are checked by their operations.

@@ -68,8 +68,10 @@ func (d *Dir) Enter(v undelete.Version, at eggs.Time) undelete.Dir {
 }
 
 // PathAt returns the path under .snapshot that a name in d has at a time.
-func (d *Dir) PathAt(at eggs.Time, name string) string {
-	when := at.Std().UTC().Format(time.RFC3339Nano)
+func (d *Dir) PathAt(at eggs.Time, name string) string { return d.pathIn(at.String(), name) }
+
+// pathIn is PathAt for a name of .snapshot.
+func (d *Dir) pathIn(when, name string) string {
 	return undelete.Join(d.live, path.Join(fileattr.SnapshotDir, when, d.below, name))
 }
 
@@ -128,12 +130,15 @@ func (d *Dir) Versions(ctx context.Context, name string) (all []undelete.Version
 	return all, err
 }
 
-// EntriesAt implements undelete.Dir.
+// EntriesAt implements undelete.Dir. It lists what remains, also after other versions of that time have expired.
 func (d *Dir) EntriesAt(_ context.Context, at eggs.Time, f func(undelete.Version) error) error {
 	if err := awaitPast(at); err != nil {
 		return Fail("list", d.path, err)
 	}
-	entries, err := os.ReadDir(d.PathAt(at, ""))
+	entries, err := os.ReadDir(d.pathIn(at.String()+fileattr.PartialSuffix, ""))
+	if errors.Is(err, fs.ErrNotExist) { // a mount of 0.9 knows no suffix, and refuses no time
+		entries, err = os.ReadDir(d.PathAt(at, ""))
+	}
 	for _, e := range entries {
 		kind := eggs.KindFile
 		switch e.Type() {

@@ -156,6 +156,8 @@ func remedyOf(r mountctl.Refusal) string {
 		return "too many files are open for writing or locked in this part of the mount: close some"
 	case r.Reason == mountctl.PastTime:
 		return "ask the file's owner to restore it, or try a named snapshot: ls .snapshot"
+	case r.Reason == mountctl.Expired:
+		return "choose a later time or a named snapshot, or list what remains: ls .snapshot/TIME,partial"
 	case r.Reason == mountctl.ReadOnly:
 		return "past times, snapshots and replicas are read-only: change a copy"
 	}
