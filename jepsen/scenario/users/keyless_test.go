@@ -34,6 +34,7 @@ func TestUsersWithoutKey(t *testing.T) {
 		{"guide-with-key", func(l scenario.Login) { usersGuide(l.WithKey()) }},
 		{"relative", relativePathsWithKey},
 		{"hidden", hiddenEntries},
+		{"expired", expiredTime},
 		{"s3", s3MetadataReturns},
 		{"removed", inRemovedDirectory},
 		{"wal", mistakeInWALMode},

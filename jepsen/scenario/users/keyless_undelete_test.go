@@ -37,6 +37,18 @@ func hiddenEntries(l scenario.Login) {
 	l.Refused(scenario.Stranger, "eggs snapshots listed", "permission denied")
 }
 
+// expiredTime: a time of which a version has expired is not listed, and no copy of it deletes. What remains of it can
+// still be restored.
+func expiredTime(l scenario.Login) {
+	l.OK(scenario.Owner, `mkdir -p d/sub; echo 1 >d/sub/expired; echo 2 >d/sub/retained; cp -r d copy
+		date -u +%FT%T.%NZ >at; rm d/sub/*`)
+	scenario.Run(l.T, l.Cluster, "gc", "--now", "--yes", l.Path+"/d/sub/expired")
+	l.Refused(scenario.Owner, "ls d/.snapshot/$(cat at)/sub", "Input/output error")
+	put := "eggs --cluster " + l.Cluster.Node(0).Addr + " put -r --delete d/.snapshot/$(cat at)/. " + l.Path + "/copy"
+	l.WithKey().Refused(scenario.Owner, put, "sub: input/output error")
+	l.OK(scenario.Owner, "eggs undelete -r --at $(cat at) d; cat copy/sub/expired d/sub/*", "\n1\n2\n$")
+}
+
 // s3MetadataReturns: the gateway's checksums hold only for the file that they name, so a copy had none. One that was
 // void stays so.
 func s3MetadataReturns(l scenario.Login) {

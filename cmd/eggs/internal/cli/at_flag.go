@@ -20,6 +20,7 @@ const TimeHelp = `TIME is written 2026-12-17T18:30:00Z, "2026-12-17 18:30", 18:3
 
 // AtHelp is TimeHelp for the commands that also take the name of a snapshot.
 const AtHelp = TimeHelp + `
+A directory cannot be listed or copied at a time whose old versions have expired there.
 NAME is that of a snapshot of the path or a directory above it: see 'eggs snapshot list'.`
 
 // AtFlag is the flag --at: a past time or the name of a snapshot. The zero value is the present.

@@ -71,6 +71,8 @@ type node interface {
 	// The other methods are for directories. The name "." is the directory itself.
 
 	list(ctx context.Context) iter.Seq2[[]entry, error]
+	// checkComplete fails if lookup may miss names, as at a past time of which old versions have expired.
+	checkComplete(ctx context.Context) error
 	pathOf(name string) string
 	// open fails with an error that matches fs.ErrNotExist if the name is free.
 	open(ctx context.Context, name string) (node, error)

@@ -13,7 +13,8 @@ import (
 )
 
 // surplusWalk finds the names that only the destination has. It lists the destination, and looks each name up in the
-// source. So a source that cannot be read, or whose listing is cut short, makes no name a surplus one.
+// source. So a source that cannot be read, or whose listing is cut short, makes no name a surplus one. Neither
+// does a past time that may lack names.
 type surplusWalk struct {
 	*copier
 	deletes bool // otherwise it reports the topmost surplus names
@@ -108,13 +109,16 @@ func (w *surplusWalk) enter(ctx context.Context, source entry, name string, in t
 		}
 		d.hold(dir)
 		from, err := openSource(ctx, source)
-		if from == nil {
+		if from != nil {
+			d.hold(from)
+			err = from.checkComplete(ctx)
+		}
+		if from == nil || err != nil {
 			if !w.DryRun { // the copy and the comparison report it
 				err = nil
 			}
 			return nil, err
 		}
-		d.hold(from)
 		if in.d == nil {
 			w.source = from
 		} else if w.deletes && isSameDir(dir, w.source) {
@@ -138,6 +142,11 @@ func (w *surplusWalk) compare(ctx context.Context, from node, e entry, in target
 	}
 	source, err := from.lookup(ctx, e.name)
 	absent := errors.Is(err, fs.ErrNotExist) && !errors.Is(err, client.ErrSnapshotRemoved)
+	if absent { // its version may have expired since enter
+		if err := from.checkComplete(ctx); err != nil {
+			return err
+		}
+	}
 	switch {
 	case err != nil && !absent:
 		return err

@@ -7,8 +7,11 @@ import (
 	"syscall"
 	"testing"
 
+	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/gc"
+	"eggsfs/internal/testing/wait"
 )
 
 // TestDelete: a repeated import kept the names that its source had lost, so a git branch went back to an old commit.
@@ -62,4 +65,69 @@ func TestDeleteNeedsReadableSource(t *testing.T) {
 		})
 		s.wantErrors(err, "/from/f", "/from/d")
 	}
+}
+
+// beforeLookup is a directory that calls a function before each lookup.
+type beforeLookup struct {
+	*clusterNode
+	f func()
+}
+
+func (n beforeLookup) lookup(ctx context.Context, name string) (entry, error) {
+	n.f()
+	return n.clusterNode.lookup(ctx, name)
+}
+
+// purge removes the old versions of a name.
+func (s *scene) purge(dir, name string) {
+	s.Helper()
+	_, err := gc.NewCollector(gc.Config{Client: s.c}).CollectNow(s.Context(), s.attr(dir).ID, name)
+	s.must(err)
+}
+
+// TestDeleteAtExpiredTime: a copy of a time whose versions had expired succeeded, and deleted their last copies.
+func TestDeleteAtExpiredTime(t *testing.T) {
+	s := newScene(t)
+	s.must(file("src/good/f", "", 0o644), file("src/bad/expired", "", 0o644), file("src/bad/sub/f", "", 0o644),
+		s.copy("put", "src/.", "/a", false))
+	past := s.c.At(eggs.TimeOf(wait.Instant()))
+	s.must(s.c.Unlink(s.Context(), s.attr("/a/bad").ID, "expired", 0))
+	s.purge("/a/bad", "expired")
+	s.must(file("out/good/surplus", "", 0o644), file("out/bad/expired", "", 0o644), file("out/bad/sub/surplus", "", 0o644))
+
+	get, err := NewGet(eggsfs.NewView(past), past, []string{"/a/."}, "out", true)
+	s.must(err)
+	get.Delete = true
+	err = runCopy(t, func(ctx context.Context, r Reporter) []error {
+		r.Surplus = func(string) {}
+		return get.Run(ctx, r)
+	})
+	s.wantErrors(err, "the earliest time that can be listed")
+	for p, want := range map[string]bool{
+		"good/f": true, "good/surplus": false, "bad/expired": true, "bad/sub/surplus": true,
+	} {
+		if _, err := os.Stat("out/" + p); want != (err == nil) {
+			t.Errorf("%s should exist: %v; %v", p, want, err)
+		}
+	}
+}
+
+// TestDeleteWhileTimeExpires: a version that expires after the walk has entered its directory is no surplus.
+func TestDeleteWhileTimeExpires(t *testing.T) {
+	s := newScene(t)
+	s.must(file("src/f", "", 0o644), s.copy("put", "src/.", "/a", false), s.copy("put", "src/.", "/b", false))
+	from, to := &cluster{tree: s.c.At(eggs.TimeOf(wait.Instant()))}, &cluster{tree: s.c, c: s.c}
+	a, b := s.attr("/a"), s.attr("/b")
+	s.must(s.c.Unlink(s.Context(), a.ID, "f", 0))
+	source := entry{isDir: true, open: func(context.Context) (node, error) {
+		return beforeLookup{from.node(&a, "/a"), func() { s.purge("/a", "f") }}, nil
+	}}
+	err := runCopy(t, func(ctx context.Context, r Reporter) []error {
+		r.Surplus = func(p string) { t.Errorf("%s is removed", p) }
+		var c copier
+		c.start(r, 1)
+		s.must(c.deleteSurplus(ctx, job{source, to.node(&b, "/b"), "."}))
+		return nil
+	})
+	s.wantErrors(err, "have expired")
 }
