@@ -23,8 +23,9 @@
 //	acknowledged  acknowledged  acknowledged  acknowledged  acknowledged  publish       publish
 //
 // So a child that only inherited the file does not publish what a crashed writer has left. Content that close(2) has
-// acknowledged is published even if another writer crashes. link(2) and an unlock are the event "release". A changeable
-// file is also published when another mount needs it (lease_recall.go), at fsync(2), and by age (writeback.go).
+// acknowledged is published even if another writer crashes. link(2) and an unlock are the event "release", and a
+// writer's fsync(2) is "last close" (synced.go). A changeable file is also published when another mount needs it
+// (lease_recall.go, logs.go), and by age (writeback.go).
 //
 // Publish (succession.go). claim.Claim says whether the file has its name, and what it may replace. The mode's method
 // succession turns that into the condition of a link, and file.sendVersion asks again if another mount was faster. A
