@@ -121,7 +121,11 @@ func (f writeOnce) renewLease(ctx context.Context) (err error) {
 	case written:
 		mode = writelease.Write
 	}
-	err = f.lease.Transfer(ctx, f.newLease(s.File, s.File == 0, false), mode, func(ctx context.Context) (err error) {
+	id, err := f.versionToLease(ctx, s)
+	if err != nil {
+		return err
+	}
+	err = f.lease.Transfer(ctx, f.newLease(id, id == 0, false), mode, func(ctx context.Context) (err error) {
 		if !f.isExclusive() { // otherwise its link reports that the name is taken
 			_, err = f.locate(ctx)
 		}
@@ -133,6 +137,20 @@ func (f writeOnce) renewLease(ctx context.Context) (err error) {
 		f.loseName(claim.Removed, causeSuperseded)
 	}
 	return err
+}
+
+// versionToLease returns the version for the lease that replaces the present one. A lease that has stayed behind in
+// another directory has missed what this mount has published since the move. io is held.
+func (f writeOnce) versionToLease(ctx context.Context, s registration.LeaseState) (eggs.InodeID, error) {
+	at, successor := f.info().at, f.lease.Successor()
+	if s.Dir == at.dir || successor == 0 {
+		return s.File, nil
+	}
+	e, err := f.fs.entryAt(ctx, at)
+	if e.Target == successor {
+		return successor, err
+	}
+	return s.File, err
 }
 
 // leaseAgain takes a lease for a descriptor that is written after its file was published. Without a lease meanwhile, an
@@ -230,6 +248,9 @@ func (f writeOnce) find(ctx context.Context, id eggs.InodeID, lastName string) (
 		}
 	}
 	to, moved, err := fs.searchVersion(ctx, at.dir, nodeOf(&a))
+	if successor := f.lease.Successor(); moved == nil && err == nil && successor != 0 {
+		to, moved, err = fs.searchVersion(ctx, at.dir, successor)
+	}
 	if moved == nil {
 		return at, client.Entry{}, err
 	}
@@ -247,16 +268,33 @@ func (f writeOnce) relink(to dentry) {
 	}
 }
 
-// noteSending tells the other open files of the name that a version of this mount may get it. Among them, the last
-// close wins. io is held.
+// noteSending tells the file's siblings that a version of this mount may get its name. They are the other open files of
+// the name, and the other overwrites of the same file. Among them, the last close wins. io is held.
 func (f *file) noteSending(id eggs.InodeID) {
 	t := f.fs.inodes
 	siblings := slices.DeleteFunc(t.filesAt(f.info().at), f.replacesOtherFile)
+	for _, x := range f.otherOverwrites() {
+		x.lease.SetSuccessor(id)
+		if !slices.Contains(siblings, x) {
+			siblings = append(siblings, x)
+		}
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, x := range siblings {
 		x.siblings = append(x.siblings[max(0, len(x.siblings)+1-maxSiblings):], id)
 	}
+}
+
+// otherOverwrites returns the mount's other unpublished overwrites of the leased file. They may have other names, since
+// each open file notices another client's rename by itself.
+func (f *file) otherOverwrites() []*file {
+	own := f.lease.Versions()
+	if own.IsEmpty() {
+		return nil
+	}
+	unpublished := f.fs.inodes.where(func(x *file) bool { return x != f && x.state.unpublished() })
+	return slices.DeleteFunc(unpublished, func(x *file) bool { return !own.Overlaps(x.lease.Versions()) })
 }
 
 // replacesOtherFile reports whether two open files of one name overwrite different files, as after another mount's
@@ -266,7 +304,8 @@ func (f *file) replacesOtherFile(x *file) bool {
 	return x != f && a.Dir != 0 && b.Grants > 0 && a.File != b.File && !x.isSiblings(a.File) && !f.isSiblings(b.File)
 }
 
-// isSiblings reports whether this mount has published a version under the file's name while the file was open.
+// isSiblings reports whether this mount has published a version under the file's name, or over the same file, while
+// the file was open.
 func (f *file) isSiblings(version eggs.InodeID) bool {
 	f.fs.inodes.mu.RLock()
 	defer f.fs.inodes.mu.RUnlock()

@@ -62,7 +62,8 @@ func (p protocol) String() string {
 func TestModel(t *testing.T) {
 	needs.Time(t)
 	found := []uint64{
-		10, 19, 3002, 43022, 50088, 159045, 276460, 280980, 288420, 500066, 600028, 600294, 700020, 779269, 851472,
+		10, 19, 3002, 43022, 50088, 159045, 276460, 280980, 288420, 500066, 600028, 600294, 700020, 776929, 779269,
+		851472,
 	}
 	for s := range seed.Runs(t, 3, found...) {
 		for _, p := range protocols {
