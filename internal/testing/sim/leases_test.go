@@ -342,6 +342,47 @@ func TestStepsBesideStoppedHolder(t *testing.T) {
 	})
 }
 
+// TestStepsResumeInTurn: two requests with steps waited for a new leader, and then began their changes at one instant.
+// They raced for the numbers of their recalls, so the replay of a seed differed on several processors.
+func TestStepsResumeInTurn(t *testing.T) {
+	testLeases(t, func(x *leaseTest) {
+		r := x.leader()
+		depose := func() {
+			for x.depose(0); x.leader() != r; {
+				x.depose(0)
+			}
+		}
+		x.leases(r, 1)
+		depose()
+		var all sync.WaitGroup
+		// This query waits in one term, and leases the root in the next one while the steps still wait.
+		all.Go(func() { x.browse(r, 1, "name") })
+		time.Sleep(lease.Lapse / 10)
+		depose()
+		var answered [2]time.Time
+		for i := range answered {
+			time.Sleep(time.Microsecond)
+			ctx := context.WithValue(context.Background(), arrival{}, x.w.now())
+			all.Go(func() {
+				edge := &wire.CreateEdge{Dir: uint64(eggs.Root), Name: fmt.Sprint(i), Target: uint64(eggs.Root) + 1}
+				step := &wire.ShardRequest{
+					Shard: uint32(eggs.Root.Shard()), Verbs: []*wire.Verb{{Verb: &wire.Verb_CreateEdge{CreateEdge: edge}}},
+					Fence: &wire.Fence{Transaction: uint64(1 + i), Step: 1, Oldest: 1},
+				}
+				reply, err := r.shard.Do(ctx, &wire.ShardRequest{Shard: step.Shard, Steps: []*wire.ShardRequest{step}})
+				answered[i] = time.Now() // a fixed time after its change began, since the holder does not answer
+				if err != nil || eggs.Kind(reply.Steps[0].Error.GetKind()) != eggs.Busy {
+					t.Errorf("step %d has not waited for the holder: %v, %v", i, reply, err)
+				}
+			})
+		}
+		all.Wait()
+		if answered[0].Equal(answered[1]) {
+			t.Error("both changes began at one instant")
+		}
+	})
+}
+
 // TestNoLeasesBeforeAllKnowThem: a node of the previous version may be elected next, and would not wait for holders.
 func TestNoLeasesBeforeAllKnowThem(t *testing.T) {
 	defer func(v uint32) { wire.MaxVersion = v }(wire.MaxVersion)
