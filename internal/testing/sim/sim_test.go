@@ -24,8 +24,8 @@ const replays = 3 // how many seeds run twice
 // The seeds of `make check` beside the first. Most are the first to find a planted bug: see the table of
 // `make sim SUITE=mutants`.
 var (
-	moreSeeds         = []uint64{2, 3, 4, 5, 33, 34}  // of TestSeeds
-	moreSnapshotSeeds = []uint64{2, 4, 7, 15, 24, 28} // of TestSnapshots
+	moreSeeds         = []uint64{2, 3, 4, 13, 17, 73} // of TestSeeds
+	moreSnapshotSeeds = []uint64{2, 4, 7, 13, 35, 36} // of TestSnapshots
 )
 
 // TestMain spends less time on garbage collection: a run allocates a lot and keeps little.
