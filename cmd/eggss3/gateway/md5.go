@@ -48,7 +48,7 @@ func (g *Gateway) md5Of(ctx context.Context, a *client.Attr) ([md5.Size]byte, er
 		if sum, ok := g.md5s.sums.Get(id); ok {
 			return sum, nil
 		}
-		r, err := private.OpenNoAtime(asFlowUser(ctx), g.c, a.ID)
+		r, err := private.OpenNoAtime(asFlowUser(context.WithoutCancel(ctx)), g.c, a.ID) // others may wait for it
 		if err != nil {
 			return nil, err
 		}

@@ -61,7 +61,7 @@ func (fs *FS) writeLeases() *registration.Table { return private.Of(fs.client).W
 // released while it waits for other mounts.
 func (f *file) authorize(ctx context.Context, a access) error {
 	if a.changes() {
-		if err := f.continueSynced(ctx, a.by.h); err != nil {
+		if err := f.continueSynced(ctx); err != nil {
 			return err
 		}
 	}
@@ -87,7 +87,7 @@ func (f *file) authorize(ctx context.Context, a access) error {
 // authorizeWrite is authorize for a WRITE request. The writeback of a changeable file's mapping takes no lease, since a
 // recall waits for it. io is held.
 func (f *file) authorizeWrite(a access, writeback bool) error {
-	if err := f.continueSynced(f.fs.ctx, a.by.h); err != nil {
+	if err := f.continueSynced(f.fs.ctx); err != nil {
 		return err
 	}
 	if writeback && f.isChangeable() {

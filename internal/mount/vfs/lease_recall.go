@@ -113,7 +113,7 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 	if f.state.unpublished() && !f.conflictsWith(q) {
 		until = f.changes.Next(q.End)
 	}
-	if err := f.publishFor(q); err != nil {
+	if err := f.publishFor(q); err != nil || f.lease.Lease() != l { // it may have waited for an append
 		return err
 	}
 	f.lease.SetStage(leasing.InPlace)
@@ -134,8 +134,6 @@ func (f *changeable) conflictsWith(q writelease.Request) bool {
 	switch {
 	case f.id == 0 || !f.lease.Is(leasing.InPlace) || f.changes.Full() || q.Mode == writelease.Replace:
 		return true
-	case q.Start == endOfLog.Start:
-		return f.hasUnpublishedLines()
 	case q.Mode == writelease.Append:
 		return !f.changes.OnlyAppends()
 	}
@@ -151,7 +149,7 @@ func (f *changeable) publishFor(q writelease.Request) error {
 	defer f.pages.KeepLeased()()
 	err := f.keepStream()
 	if err == nil {
-		err = f.commitAs(versionKind{unasked: true, ofLog: q.Start == endOfLog.Start}, origin{})
+		err = f.commitAs(versionKind{unasked: true, ofLog: asksForLines(q) && f.hasUnpublishedLines()}, origin{})
 	}
 	switch {
 	case err == nil || f.err != nil || !f.hasName(): // a loss is reported to the file's writers

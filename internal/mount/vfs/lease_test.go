@@ -133,6 +133,19 @@ func TestRenameOfAnnouncedFile(t *testing.T) {
 	})
 }
 
+// TestRenameAfterEmptySync: a temporary file was synced before its first write, and renamed before its close. It
+// replaced a complete file by an empty one.
+func TestRenameAfterEmptySync(t *testing.T) {
+	runTwo(t, true, func(a, _ *testFS) {
+		h := a.open("tmp", unix.O_RDWR|unix.O_EXCL)
+		a.ok(h.Fsync())
+		a.writeAt(h, 0, "content")
+		a.ok(a.Rename(a.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "f", 0))
+		a.has("f", "content")
+		a.closeFile(h)
+	})
+}
+
 // TestRenameOfAnnouncedLink: an announced file with a hard link replaced a complete file by an empty one.
 func TestRenameOfAnnouncedLink(t *testing.T) {
 	runTwo(t, true, func(a, b *testFS) {

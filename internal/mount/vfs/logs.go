@@ -28,9 +28,8 @@ const (
 	logMarkRenewal = 10 * time.Minute
 )
 
-// endOfLog is the request of a reader's open. No write reaches its byte, so it takes no right that a writer needs,
-// except that to append.
-var endOfLog = writelease.Request{Mode: writelease.Read, Start: writelease.End - 1, End: writelease.End, ReadOnly: true}
+// asksForLines reports whether a request is a read-only descriptor's, for whatever follows the end of the file.
+func asksForLines(q writelease.Request) bool { return q.ReadOnly && q.End == writelease.End }
 
 // isMarkedWithin reports whether a version is a log that has changed within some time.
 func isMarkedWithin(version *client.Attr, age time.Duration) bool {
@@ -39,8 +38,8 @@ func isMarkedWithin(version *client.Attr, age time.Duration) bool {
 
 // markLog precedes a write. A failure does not concern the writer, whose next version has the attribute. io is held.
 func (f *changeable) markLog(appends bool) {
-	isLog := appends || *private.IsLog(&f.base) && f.changes.Continues()
-	if !isLog || f.id == 0 || !f.hasName() || isMarkedWithin(&f.base, logMarkRenewal) {
+	isLog := appends || f.writesLog && f.changes.Continues()
+	if !isLog || f.id == 0 || !f.lease.Exists() || isMarkedWithin(&f.base, logMarkRenewal) {
 		return
 	}
 	mark := &private.SetXattr{Name: fileattr.Log, Value: fileattr.Value[uint64](f.id)}
@@ -65,7 +64,7 @@ func (f *changeable) hasUnpublishedLines() bool {
 // refusesReader reports whether the recall for a read-only descriptor must publish nothing. A refusal ends the request,
 // so one of several appenders never refuses. io is held.
 func (f *changeable) refusesReader(q writelease.Request) bool {
-	if q.Start == endOfLog.Start && !f.hasUnpublishedLines() {
+	if asksForLines(q) && !f.hasUnpublishedLines() {
 		return f.lease.State().Rights.Shared != writelease.Append
 	}
 	return !f.lease.Is(leasing.InPlace) && f.state.unpublished()
@@ -80,9 +79,8 @@ func (f *file) catchUpToLines(ctx context.Context, uid uint32) error {
 	}
 	f.io.RLock()
 	target := registration.LeaseTarget{Kind: writelease.Changeable, Dir: at.dir, Name: at.name, File: c.identity()}
+	q := writelease.Request{Mode: writelease.Read, Start: f.body.Size(), End: writelease.End, UID: uid, ReadOnly: true}
 	f.io.RUnlock()
-	q := endOfLog
-	q.UID = uid
 	f.fs.askHolders(ctx, target, q, maxLogWait)
 	if err := f.catchUpToOpen(ctx); err != nil || !f.hasWriters() || f.isMapped() {
 		return err

@@ -52,15 +52,30 @@ func TestReaderGetsLinesOfAllMounts(t *testing.T) {
 	})
 }
 
-// TestReaderGetsLinesOfRedirection: the output of `job > out` counts as a log once a poll has published it.
+// TestReaderGetsLinesOfRedirection: the output of `job > out` counts as a log once a poll has published it. It stays
+// one through reads, fsync(2) and another mount's truncation.
 func TestReaderGetsLinesOfRedirection(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		h := m.open("out", unix.O_WRONLY|unix.O_TRUNC)
 		m.writeAt(h, 0, "one\n")
 		time.Sleep(pollInterval)
 		m.Poll()
-		m.writeAt(h, 4, "two\n")
-		m.second().opensWith("out", "one\ntwo\n")
+		reader, want := m.second(), "one\n"
+		for _, before := range []func(){
+			func() {},
+			func() {},
+			func() { m.ok(h.Fsync()) },
+			func() {
+				reader.closeFile(reader.open("out", unix.O_WRONLY|unix.O_TRUNC))
+				want = string(make([]byte, len(want)))
+			},
+			func() {},
+		} {
+			before()
+			m.writeAt(h, len(want), "line\n")
+			want += "line\n"
+			reader.opensWith("out", want)
+		}
 	})
 }
 

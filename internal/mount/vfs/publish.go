@@ -134,7 +134,8 @@ func (f *file) closeWriter(next *client.Succession) (err error) {
 
 // describeVersion tells the collector and other mounts what kind of version next is. io is held.
 func (f *changeable) describeVersion(next *client.Succession) {
-	next.Private.IsLog = f.publishing.ofLog || f.changes.Appends()
+	f.writesLog = f.publishing.ofLog || f.writesLog && f.changes.Continues()
+	next.Private.IsLog = f.writesLog || f.changes.Appends()
 	if next.Follows != 0 {
 		next.Private.Interim, next.Private.Continues = f.publishing.interim, f.continues
 		next.Private.Truncates = f.changes.Shortens()

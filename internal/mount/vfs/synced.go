@@ -6,6 +6,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/errkind"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/closing"
 )
 
@@ -25,13 +26,15 @@ func (f writeOnce) publishSynced(by origin) error {
 	}
 	err := f.apply(closing.LastClose, by)
 	f.publishedBySync = err == nil && !f.state.unpublished()
+	if f.id != f.node { // lookups would miss the open file, and SQLite would take it for moved
+		_ = f.continueSynced(f.fs.ctx) // the next change tries again
+	}
 	return err
 }
 
-// continueSynced precedes a change through a handle, which may be nil. io is held.
-func (f *file) continueSynced(ctx context.Context, h *Handle) error {
-	continues := f.publishedBySync && !f.isChangeable() && f.stateFor(h) == clean
-	if !continues || f.body.Size() == 0 || !f.hasName() || f.err != nil { // an empty file may be written anyway
+// continueSynced precedes a change. io is held.
+func (f *file) continueSynced(ctx context.Context) error {
+	if !f.publishedBySync || f.isChangeable() || !f.hasName() || f.err != nil {
 		return nil
 	}
 	return errkind.IgnoreNotExist(f.mode().allowChanges(ctx)) // the lease finds out that a collected file has no name
@@ -50,13 +53,13 @@ func (f *file) admitsWriters() bool {
 	}
 	f.io.RLock()
 	defer f.io.RUnlock()
-	return f.isSyncedAndOpen(nil) && f.body.Size() > 0
+	return f.isSyncedAndOpen(nil)
 }
 
 // checkNotOverwritten fails if a synced file has lost its name to another mount's O_TRUNC. A local disk would have kept
 // the later writes in the file, so their writer must not be told that they are safe. io is held.
 func (f *file) checkNotOverwritten() error {
-	if !f.publishedBySync {
+	if !f.publishedBySync || f.standing() != claim.Removed {
 		return nil
 	}
 	e, err := f.fs.entryAt(f.fs.ctx, f.info().at)

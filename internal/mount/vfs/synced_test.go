@@ -99,10 +99,15 @@ func TestOverwriteOfSyncedFile(t *testing.T) {
 		m.ok(h.Fsync())
 		other.closeFile(copied)
 		m.published("f", "copy")
-		m.writeAt(h, 14, "four")
+		m.Poll()
+		m.fails("write", h.Write(Caller{}, []byte("four"), 14, unix.O_WRONLY, false), eggs.Stale)
+
+		h = m.syncTwice("g")
+		m.writeAt(h, 8, "three")
+		other.put("g", unix.O_TRUNC, 0, "copy")
 		m.fails("fsync", h.Fsync(), eggs.Stale)
 		h.Release()
-		m.has("f", "copy", "one two three four")
+		m.has("g", "copy", "one two three")
 
 		h = m.syncTwice("removed")
 		m.ok(other.Unlink(Caller{}, eggs.Root, "removed"))
@@ -147,5 +152,39 @@ func TestFinalFsyncSendsNothingTwice(t *testing.T) {
 			t.Errorf("the versions are %+v, %v; want only the stream %v", v, err, h.node)
 		}
 		m.has("f", content)
+	})
+}
+
+// TestRenamePublishesSyncedFile: a temporary file that was synced midway does not replace its target in part.
+func TestRenamePublishesSyncedFile(t *testing.T) {
+	for _, synced := range []string{"", "one "} {
+		runWriteOnce(t, func(m *testFS) {
+			m.putElsewhere("f", "old")
+			h := m.open("tmp", unix.O_WRONLY|unix.O_EXCL)
+			if synced != "" {
+				m.writeAt(h, 0, synced)
+			}
+			m.ok(h.Fsync())
+			m.writeAt(h, len(synced), "rest")
+			m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "f", 0))
+			m.published("f", synced+"rest")
+		})
+	}
+}
+
+// TestSyncedFileKeepsItsNode: a file that existed empty is published under another id than its node. Its name then led
+// to that id, so SQLite refused further commits, and a reader missed them.
+func TestSyncedFileKeepsItsNode(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		m.putElsewhere("f", "")
+		h := m.open("f", unix.O_RDWR)
+		m.writeAt(h, 0, "one ")
+		m.ok(h.Fsync())
+		reader := m.open("f", unix.O_RDONLY)
+		if reader.node != h.node {
+			t.Errorf("the name leads to the node %v, and the writer has %v", reader.node, h.node)
+		}
+		m.writeAt(h, 4, "two")
+		m.reads(reader, "one two")
 	})
 }

@@ -143,6 +143,15 @@ func (w *world) syncBeforeMove(by *mount, t target) (synced bool) {
 	return synced
 }
 
+// recallLines follows a reader's open, which has the other mounts publish what they have appended to the file.
+func (w *world) recallLines(by *mount, f *file) {
+	for _, d := range w.drafts {
+		if w.leases && d.mount != by && !d.mount.stalled && d.changeable && d.base == f && d.dirty && d.appends {
+			w.expect(w.publish(d), nil)
+		}
+	}
+}
+
 // closeOnly closes a descriptor that has no duplicate. It injects no outage, and leaves the model to the caller.
 func (w *world) closeOnly(m *mount, d *descriptor) error {
 	w.logf(m, "close %d", d.pid)

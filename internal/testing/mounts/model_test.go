@@ -274,7 +274,7 @@ func (o *openFile) write(off int, p string, appends bool) error {
 		return eggs.ReadOnly
 	}
 	if !o.changeable && !o.dirty {
-		o.changeable = o.synced && o.data != "" && o.path != ""
+		o.changeable = o.synced && o.path != ""
 		o.synced = o.changeable
 	}
 	if o.beginChange(); appends {
@@ -420,7 +420,7 @@ func (m *model) rename(by *mount, from, to string, noReplace bool) error {
 	d, f := m.lookup(by, from)
 	m.followNames(by, from)
 	m.followNames(by, to)
-	if d != nil && d.announced { // or an empty file would replace a complete one
+	if d != nil && (d.announced || d.synced && d.changeable) { // or an empty or partial file would replace a complete one
 		if err := m.publish(d); err != nil {
 			return err
 		}

@@ -217,6 +217,9 @@ func (w *world) openAs(m *mount, t target, mode openMode) *descriptor {
 	pid := w.newPID()
 	w.logf(m, "open %s %q in process %d", t.path, mode.name, pid)
 	d, err := m.open(pid, t.dir, t.path, flags)
+	if !mayWrite(flags) && t.file != nil {
+		w.recallLines(m, t.file)
+	}
 	o, want := w.open(m, t.path, flags)
 	if w.expect(err, want); d != nil {
 		d.open = o
@@ -271,12 +274,16 @@ func (w *world) fsync(m *mount, d *descriptor) {
 	if o := d.open; o.changeable {
 		want = w.publish(o.draft)
 	} else if o.dirty && mayWrite(d.flags) {
+		wasPublished := o.base != nil // so the version has another id than its node, and is changeable at once
 		want = w.publish(o.draft)
 		o.synced, o.torn = !o.dirty && !o.failed, false
+		if o.synced {
+			o.changeable, o.base.renumbered = wasPublished, true
+		}
 	}
 	err := d.handle.Fsync()
 	if w.expect(err, want); err == nil {
-		clear(w.earlier[m])
+		w.noteDurable(m, d.open.draft)
 		w.refresh(d.open.draft)
 	}
 }
@@ -465,7 +472,17 @@ func (w *world) idle(m *mount) {
 func (w *world) sync(m *mount) {
 	w.logf(m, "sync")
 	w.expect(m.fs.Sync(), nil)
+	w.noteDurable(m, nil)
+}
+
+// noteDurable follows an fsync(2) of a draft, which may be nil. The link of another announced file may still be postponed.
+func (w *world) noteDurable(m *mount, synced *draft) {
 	clear(w.earlier[m])
+	for _, d := range w.drafts {
+		if d.mount == m && d != synced && d.announced && m.writeBehind && !isHome(d.path) && d.path != "" {
+			w.earlier[m][d.path] = []*file{nil}
+		}
+	}
 }
 
 func (w *world) syncAll() {
