@@ -70,6 +70,8 @@ const (
 	// minBackoff and maxBackoff bound the doubling wait between attempts.
 	minBackoff = 2 * time.Millisecond
 	maxBackoff = time.Second
+	// maxLeaseBackoff replaces maxBackoff while a step waits for leases and pins, which end within 0.3 s.
+	maxLeaseBackoff = 50 * time.Millisecond
 	// lockTries is how often a step is refused with Locked before the transaction gives up. With waits of up to
 	// maxLockBackoff that is about 12 s.
 	lockTries      = 64

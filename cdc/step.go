@@ -102,6 +102,9 @@ func (s *steps) step(number uint32, at uint64, verbs []*wire.Verb) (r []*wire.Re
 			return nil, nil, false
 		}
 		pause = min(2*pause, maxBackoff)
+		if eggs.Kind(reply.GetError().GetKind()) == eggs.Busy {
+			pause = min(pause, maxLeaseBackoff)
+		}
 	}
 }
 

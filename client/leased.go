@@ -20,6 +20,7 @@ type leased struct {
 	holder  atomic.Pointer[holder]
 	dirty   dirtyCache // set before the first request
 	written *writtenDirs
+	pins    atomic.Bool // the client's user pins directories
 }
 
 // dirtyCache is what leased needs from the layer above it, which may apply changes to the cache before it sends them.

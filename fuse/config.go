@@ -47,10 +47,11 @@ type Config struct {
 	Labels      []string // options for SELinux, such as context=…; left out where it is not in use
 
 	// How long the kernel may use an answer without asking again. A longer time saves requests, and shows other mounts'
-	// changes later. Directories: 1 s by default, negative for none.
+	// changes later. Directories: by default for the rest of their lease, so that no change is late; negative for none.
 	FileTimeout     time.Duration // names and attributes of files and symlinks
 	NegativeTimeout time.Duration // absence of names
 	DirTimeout      time.Duration // names and attributes of directories
+	pinDirs         bool          // DirTimeout was 0
 
 	// ReadAhead is the bytes that the kernel reads ahead of a sequential reader. Only root can set it, and Mount fails
 	// if it cannot. The default is 1 MiB where that can be set, and the kernel's own elsewhere.
@@ -144,7 +145,7 @@ func (c *Config) setDefaults() {
 	}
 	switch {
 	case c.DirTimeout == 0:
-		c.DirTimeout = time.Second
+		c.DirTimeout, c.pinDirs = time.Second, true
 	case c.DirTimeout < 0:
 		c.DirTimeout = 0
 	}

@@ -25,6 +25,9 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 		out.OthersWrite = g.client != v.GetClient()
 		return !out.OthersWrite
 	})
+	if g != nil && g.onlyPin {
+		out.Pinned, g = true, nil
+	}
 	if g != nil && out.OthersWrite && postponerOf(a.r, dir, v.Client) != nil {
 		g = nil // the delegate creates files without recalling it
 	}

@@ -4266,7 +4266,12 @@ type Recall struct {
 	// or Unregister. Since version 8.
 	Registration *RegistrationState `protobuf:"bytes,5,opt,name=registration,proto3" json:"registration,omitempty"`
 	// NoteReads.time, if that is the only change. The holder may apply it, and keep the attributes. Since version 22.
-	Read          int64 `protobuf:"varint,6,opt,name=read,proto3" json:"read,omitempty"`
+	Read int64 `protobuf:"varint,6,opt,name=read,proto3" json:"read,omitempty"`
+	// In an acknowledgement: what the holder's kernel may still use of these inodes, for how long, and its client as in
+	// ShardRequest. See package lease. Since version 32.
+	Pins          []uint64 `protobuf:"fixed64,7,rep,packed,name=pins,proto3" json:"pins,omitempty"`
+	PinnedNs      int64    `protobuf:"varint,8,opt,name=pinned_ns,json=pinnedNs,proto3" json:"pinned_ns,omitempty"`
+	PinnedBy      uint64   `protobuf:"fixed64,9,opt,name=pinned_by,json=pinnedBy,proto3" json:"pinned_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4339,6 +4344,27 @@ func (x *Recall) GetRegistration() *RegistrationState {
 func (x *Recall) GetRead() int64 {
 	if x != nil {
 		return x.Read
+	}
+	return 0
+}
+
+func (x *Recall) GetPins() []uint64 {
+	if x != nil {
+		return x.Pins
+	}
+	return nil
+}
+
+func (x *Recall) GetPinnedNs() int64 {
+	if x != nil {
+		return x.PinnedNs
+	}
+	return 0
+}
+
+func (x *Recall) GetPinnedBy() uint64 {
+	if x != nil {
+		return x.PinnedBy
 	}
 	return 0
 }
@@ -4904,14 +4930,17 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\x03R\x04held\"&\n" +
 	"\fWatchRecalls\x12\x16\n" +
-	"\x06holder\x18\x01 \x01(\x06R\x06holder\"\xb8\x01\n" +
+	"\x06holder\x18\x01 \x01(\x06R\x06holder\"\x86\x02\n" +
 	"\x06Recall\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06inodes\x18\x04 \x03(\x06R\x06inodes\x12@\n" +
 	"\fregistration\x18\x05 \x01(\v2\x1c.eggs.wire.RegistrationStateR\fregistration\x12\x12\n" +
-	"\x04read\x18\x06 \x01(\x03R\x04read\"t\n" +
+	"\x04read\x18\x06 \x01(\x03R\x04read\x12\x12\n" +
+	"\x04pins\x18\a \x03(\x06R\x04pins\x12\x1b\n" +
+	"\tpinned_ns\x18\b \x01(\x03R\bpinnedNs\x12\x1b\n" +
+	"\tpinned_by\x18\t \x01(\x06R\bpinnedBy\"t\n" +
 	"\n" +
 	"KeepLeases\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\x06R\x06holder\x12-\n" +

@@ -11488,6 +11488,7 @@ type Browse struct {
 	Exclusive     bool                   `protobuf:"varint,6,opt,name=exclusive,proto3" json:"exclusive,omitempty"` // the holder is about to change the directory
 	Client        uint64                 `protobuf:"fixed64,7,opt,name=client,proto3" json:"client,omitempty"`      // as in ShardRequest. Since version 8
 	Spans         bool                   `protobuf:"varint,8,opt,name=spans,proto3" json:"spans,omitempty"`         // the entry of name includes the span of a file that has only one. Since version 9
+	Pin           bool                   `protobuf:"varint,9,opt,name=pin,proto3" json:"pin,omitempty"`             // without a lease, the holder asks for Browsed.pinned. Since version 32
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11578,6 +11579,13 @@ func (x *Browse) GetSpans() bool {
 	return false
 }
 
+func (x *Browse) GetPin() bool {
+	if x != nil {
+		return x.Pin
+	}
+	return false
+}
+
 type Browsed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           *Attr                  `protobuf:"bytes,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -11586,6 +11594,7 @@ type Browsed struct {
 	End           bool                   `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`                                    // there are no more
 	Lease         *Lease                 `protobuf:"bytes,5,opt,name=lease,proto3" json:"lease,omitempty"`                                 // absent: no lease was granted
 	OthersWrite   bool                   `protobuf:"varint,6,opt,name=others_write,json=othersWrite,proto3" json:"others_write,omitempty"` // another client is registered in the directory. Since version 20
+	Pinned        bool                   `protobuf:"varint,7,opt,name=pinned,proto3" json:"pinned,omitempty"`                              // its mode, owner and ACLs stay for the time of a lease. Since version 32
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11658,6 +11667,13 @@ func (x *Browsed) GetLease() *Lease {
 func (x *Browsed) GetOthersWrite() bool {
 	if x != nil {
 		return x.OthersWrite
+	}
+	return false
+}
+
+func (x *Browsed) GetPinned() bool {
+	if x != nil {
+		return x.Pinned
 	}
 	return false
 }
@@ -16305,7 +16321,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04next\x18\x04 \x01(\x04R\x04next\x12\x17\n" +
 	"\aby_name\x18\x05 \x01(\bR\x06byName\x12#\n" +
 	"\rexpired_until\x18\x06 \x01(\x03R\fexpiredUntil\x12%\n" +
-	"\x0erecorded_since\x18\a \x01(\x03R\rrecordedSince\"\xbe\x01\n" +
+	"\x0erecorded_since\x18\a \x01(\x03R\rrecordedSince\"\xd0\x01\n" +
 	"\x06Browse\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -16314,14 +16330,16 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06holder\x18\x05 \x01(\x06R\x06holder\x12\x1c\n" +
 	"\texclusive\x18\x06 \x01(\bR\texclusive\x12\x16\n" +
 	"\x06client\x18\a \x01(\x06R\x06client\x12\x14\n" +
-	"\x05spans\x18\b \x01(\bR\x05spans\"\xc9\x01\n" +
+	"\x05spans\x18\b \x01(\bR\x05spans\x12\x10\n" +
+	"\x03pin\x18\t \x01(\bR\x03pin\"\xe1\x01\n" +
 	"\aBrowsed\x12!\n" +
 	"\x03dir\x18\x01 \x01(\v2\x0f.eggs.wire.AttrR\x03dir\x12*\n" +
 	"\aentries\x18\x02 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x12\n" +
 	"\x04only\x18\x03 \x01(\bR\x04only\x12\x10\n" +
 	"\x03end\x18\x04 \x01(\bR\x03end\x12&\n" +
 	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\x12!\n" +
-	"\fothers_write\x18\x06 \x01(\bR\vothersWrite\"\xf0\x01\n" +
+	"\fothers_write\x18\x06 \x01(\bR\vothersWrite\x12\x16\n" +
+	"\x06pinned\x18\a \x01(\bR\x06pinned\"\xf0\x01\n" +
 	"\bGetSpans\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +

@@ -361,6 +361,9 @@ func TestSettings(t *testing.T) {
 		!m.Suid || !s.debug || m.Limits.BufferBytes != 1<<30 || !reflect.DeepEqual(s.addrs, []string{"127.0.0.1:3447"}) {
 		t.Errorf("%+v %v", s, err)
 	}
+	if m.DirTimeout != 0 {
+		t.Errorf("the default time-out for directories became %v", m.DirTimeout)
+	}
 	if s, _ := parse("--dir-timeout", "0", "/m"); s.mount.DirTimeout != -1 {
 		t.Errorf("no time-out for directories became %v", s.mount.DirTimeout)
 	}

@@ -40,6 +40,11 @@ type Methods interface {
 	// OthersMayWrite reports whether other clients may be creating files in a directory in which this one has just
 	// looked a name up. It sends no request.
 	OthersMayWrite(dir eggs.InodeID) bool
+	// PinName returns how long a kernel may cache a name that leads to the directory target. Other clients' changes of
+	// the name wait for that. It sends no request, and returns 0 unless the name is leased.
+	PinName(dir eggs.InodeID, name string, target eggs.InodeID) time.Duration
+	// PinPermissions is PinName for the permissions of a directory.
+	PinPermissions(shown Permissions) time.Duration
 	// LeaseTrees caches small directories and those below them, up to about so many names. It may leave out any.
 	LeaseTrees(ctx context.Context, dirs []eggs.InodeID, names int)
 	// OnLoss sets the function that is told of each change that write-behind loses, before a Sync reports that. It
@@ -48,6 +53,13 @@ type Methods interface {
 	// WriteLeases returns the table that has the client's write leases. It is nil while the cluster has none, and for
 	// a key that may not write.
 	WriteLeases() *registration.Table
+}
+
+// Permissions are those of a directory, as in a client.Attr.
+type Permissions struct {
+	Dir            eggs.InodeID
+	Mode, UID, GID uint32
+	Xattrs         map[string][]byte
 }
 
 // Maintenance are the private methods that only a *client.Client has, and no view.

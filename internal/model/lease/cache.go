@@ -59,6 +59,10 @@ type Cache[A any] struct {
 	files  map[uint64]*name[A] // by inode
 	count  int                 // names in dirs
 
+	pins         map[uint64]*heldPins // by directory; they also outlast Close
+	unleasedPins map[uint64]unleasedPin[A]
+	keptPins     int // of both, by the last sweep
+
 	// Recalls and changes that occur while a request is in flight make parts of its reply stale. events counts them. As
 	// long as any request is in flight, marks records the last event for each name and inode.
 	events  uint64
@@ -113,6 +117,7 @@ func NewCache[A any](now func() time.Duration, ctime func(a *A) int64) *Cache[A]
 	return &Cache[A]{
 		now: now, ctime: ctime, groups: map[uint32]*group{}, dirs: map[uint64]*directory[A]{},
 		files: map[uint64]*name[A]{}, marks: map[Touch]*mark{}, sweepAt: maxMarks,
+		pins: map[uint64]*heldPins{}, unleasedPins: map[uint64]unleasedPin[A]{},
 	}
 }
 

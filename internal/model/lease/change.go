@@ -14,6 +14,8 @@ type Change struct {
 	holder uint64
 	ids    []uint64
 	waits  []*recall
+	client uint64 // see Unpin, also for pins
+	pins   []Pin
 	seen   uint64 // fileChanges.count before the state for the reply is read
 
 	// Answered marks a write-behind change, which the client has already acknowledged. It takes precedence over other
@@ -114,7 +116,8 @@ func (t *Table) Silent(ctx context.Context) (ids []uint64) {
 	return ids
 }
 
-// Wait waits until the table is ready, and every recall is acknowledged or has lapsed. It fails if ctx is done first.
+// Wait waits until the table is ready, every recall is acknowledged or has lapsed, and the pins have ended. It fails if
+// ctx is done first.
 func (c *Change) Wait(ctx context.Context) error {
 	if len(c.ids) == 0 { // such as a new session, which a holder may need in order to flush
 		return nil
@@ -128,7 +131,7 @@ func (c *Change) Wait(ctx context.Context) error {
 		}
 	}
 	c.waits = nil
-	return nil
+	return c.awaitPins(ctx)
 }
 
 // await returns when a recall is over. Its holder may get more time meanwhile.
@@ -204,6 +207,7 @@ func (c *Change) End() {
 	now := time.Now()
 	c.t.mu.Lock()
 	defer c.t.mu.Unlock()
+	c.endUnpin(now)
 	for _, id := range c.ids {
 		c.t.inodes[id].changing--
 		if !eggs.InodeID(id).IsDir() {

@@ -20,6 +20,8 @@
 //   - A holder trusts its leases for Trust from when it sent the last request that renewed them. The leader waits for
 //     an acknowledgement until Lapse after it received that request. Then the change proceeds, and the holder's leases
 //     are invalid until it has acknowledged the recall.
+//   - A holder may pin a subdirectory's name, or a directory's permissions, until the end of its lease. Their change
+//     waits for that, even after the acknowledgement (pins.go).
 //   - So an idle client sends no renewals, and a client that died while idle delays nobody.
 //   - The tables of a node share one Budget. Above it, random leases are recalled.
 //   - Beyond a round trip of Trust a lease expires before it arrives. The client then reads without leases.

@@ -98,7 +98,8 @@ func (t *Table) Exclusively(id, dir uint64) bool {
 		t.reading[reader{dir, 0}] > t.reading[reader{dir, id}] || !slices.Contains(x.holders, h) {
 		return false
 	}
-	if slices.ContainsFunc(x.holders, func(o *holder) bool { return o != h && !o.gone }) {
+	isPinned := now.Before(t.pinnedUntil(0, PinOf(dir, ""))) // write-behind must not change it
+	if isPinned || slices.ContainsFunc(x.holders, func(o *holder) bool { return o != h && !o.gone }) {
 		return false
 	}
 	x.exclusive, h.exclusive, t.exclusives[dir] = h, true, struct{}{}

@@ -46,6 +46,10 @@ type Table struct {
 	bytes      atomic.Int64        // that count against it
 	exclusives map[uint64]struct{} // has each inode with an exclusive lease or recall, and some others
 
+	pins      map[Pin]pinned
+	keptPins  int         // by the last sweep
+	unpinning map[Pin]int // the number of changes that need a pin's end
+
 	forgotten map[uint64]uint64 // the generations of forgotten holders that may have pending changes
 }
 
@@ -111,6 +115,7 @@ func NewTable(ready time.Time, writers []uint64, send func(holder uint64, r Reca
 		send: send, ready: ready,
 		holders: map[uint64]*holder{}, inodes: map[uint64]*inode{}, files: map[uint64]int{},
 		reading: map[reader]int{}, forgotten: map[uint64]uint64{}, exclusives: map[uint64]struct{}{},
+		pins: map[Pin]pinned{}, unpinning: map[Pin]int{},
 	}
 	now := time.Now()
 	for _, id := range writers {

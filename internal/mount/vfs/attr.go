@@ -48,23 +48,24 @@ func (fs *FS) attr(a *client.Attr, timeout time.Duration) Attr {
 
 // statAttr is attr for the answer to GetAttr or SetAttr.
 func (fs *FS) statAttr(a *client.Attr) Attr {
-	out := fs.attr(a, fs.timeout(a.ID))
+	out := fs.attr(a, fs.timeout(a))
 	if out.Unlinked = a.Links == 0; a.Anchor == 0 {
 		out.Unlinked = a.Removed || fs.inodes.isUnlinked(a.ID)
 	}
 	return out
 }
 
-// entry is the answer to a lookup that found a published inode.
+// entry is the answer to a lookup that found a published file, or any inode by its handle.
 func (fs *FS) entry(a *client.Attr) Entry {
-	return Entry{fs.attr(a, max(fs.timeout(a.ID), tick)), fs.timeout(a.ID)}
+	timeout := fs.timeout(a)
+	return Entry{fs.attr(a, max(timeout, tick)), timeout}
 }
 
-func (fs *FS) timeout(id eggs.InodeID) time.Duration {
-	if id.IsDir() {
-		return fs.config.DirTimeout
+func (fs *FS) timeout(a *client.Attr) time.Duration {
+	if a.ID.IsDir() {
+		return fs.dirTimeout(a)
 	}
-	if nodes.IsTwin(id) { // the name is only the caller's, and others change the attributes through another node
+	if nodes.IsTwin(a.ID) { // the name is only the caller's, and others change the attributes through another node
 		return 0
 	}
 	return fs.config.FileTimeout
@@ -133,7 +134,7 @@ func (fs *FS) lookupName(ctx context.Context, c Caller, dir eggs.InodeID, name s
 	if e.Target.IsDir() {
 		fs.NoteEntry(e.Attr)
 		fs.showDir(e.Target, at, c.PID)
-		return fs.entry(e.Attr), nil
+		return fs.dirEntry(at, e.Attr, 0), nil
 	}
 	if e.Anchor != 0 {
 		return fs.lookupLink(ctx, c, at, e.Attr)

@@ -117,31 +117,37 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 	if e.Attr == nil || e.Attr.ID != e.Target || e.Anchor != 0 || isFile && fs.config.FileTimeout == 0 {
 		return Entry{}, false
 	}
-	a := *e.Attr
-	if isFile {
-		at := dentry{l.id, e.Name}
-		fs.updateName(&a, at)
-		a.ID = fs.nodes.Of(nodeOf(&a))
-		if len(fs.inodes.filesAt(at)) > 0 || fs.inodes.file(a.ID) != nil {
-			return Entry{}, false // the name is about to mean another file
-		}
-		if shown := fs.inodes.get(a.ID).version; shown != 0 && shown != e.Target {
-			return Entry{}, false // the page may be older than the version that is shown
-		}
+	a, at := *e.Attr, dentry{l.id, e.Name}
+	if !isFile {
+		return l.lookupDir(at, a)
 	}
-	left := fs.timeout(a.ID) - time.Since(l.asked)
+	fs.updateName(&a, at)
+	a.ID = fs.nodes.Of(nodeOf(&a))
+	if len(fs.inodes.filesAt(at)) > 0 || fs.inodes.file(a.ID) != nil {
+		return Entry{}, false // the name is about to mean another file
+	}
+	if shown := fs.inodes.get(a.ID).version; shown != 0 && shown != e.Target {
+		return Entry{}, false // the page may be older than the version that is shown
+	}
+	left := fs.timeout(&a) - time.Since(l.asked)
 	if left <= 0 {
 		return Entry{}, false
 	}
-	if isFile {
-		if a.ID = fs.showVersion(e.Attr, dentry{l.id, e.Name}, 0); a.ID == 0 {
-			return Entry{}, false
-		}
-	} else {
-		fs.NoteEntry(&a)
-		fs.showDir(a.ID, dentry{l.id, e.Name}, 0)
+	if a.ID = fs.showVersion(e.Attr, at, 0); a.ID == 0 {
+		return Entry{}, false
 	}
 	return Entry{fs.attr(&a, left), left}, true
+}
+
+// lookupDir is lookup for a directory.
+func (l *Dir) lookupDir(at dentry, a client.Attr) (Entry, bool) {
+	e := l.fs.dirEntry(at, &a, time.Since(l.asked))
+	if e.NameTimeout <= 0 {
+		return Entry{}, false
+	}
+	l.fs.NoteEntry(&a)
+	l.fs.showDir(a.ID, at, 0)
+	return e, true
 }
 
 func (l *Dir) dirEntry(e *client.Entry, off uint64) DirEntry {

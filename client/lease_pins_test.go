@@ -1,0 +1,118 @@
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/memcluster"
+)
+
+// pinner is a mount whose kernel looks the directory "sub" up again and again.
+type pinner struct {
+	mu                sync.Mutex
+	name, permissions time.Time // until when the kernel may use them
+}
+
+func (p *pinner) run(ctx context.Context, c *client.Client, dir, sub eggs.InodeID) {
+	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+		_, _ = c.Lookup(ctx, dir, "sub")
+		a, _ := c.Stat(ctx, sub)
+		p.mu.Lock()
+		if left := private.Of(c).PinName(dir, "sub", sub); left > 0 {
+			p.name = time.Now().Add(left)
+		}
+		before := private.Permissions{Dir: sub, Mode: 0o755, UID: 0, GID: 0}
+		if left := private.Of(c).PinPermissions(before); left > 0 && a.Mode == before.Mode {
+			p.permissions = time.Now().Add(left)
+		}
+		p.mu.Unlock()
+	}
+}
+
+// cached reports what the kernel may use now.
+func (p *pinner) cached() (name, permissions bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Now().Before(p.name), time.Now().Before(p.permissions)
+}
+
+// TestChangesOutlastPins: when a change of a directory's name or permissions returns, no other kernel has the old
+// ones. That takes at most half a second, and other changes and the pinner's own ones don't wait.
+func TestChangesOutlastPins(t *testing.T) {
+	type dirs struct{ parent, sub, elsewhere eggs.InodeID }
+	set := func(s client.SetAttr) func(*client.Client, dirs) error {
+		return func(c *client.Client, d dirs) error { _, err := c.SetAttr(bg, d.sub, s); return err }
+	}
+	for name, x := range map[string]struct {
+		change              func(*client.Client, dirs) error
+		ofName, permissions bool
+	}{
+		"chmod": {change: set(client.SetAttr{Mode: new(uint32(0o700))}), permissions: true},
+		"chown": {change: set(client.SetAttr{UID: new(uint32(7))}), permissions: true},
+		"touch": {change: set(client.SetAttr{MtimeNow: true})},
+		"rename": {ofName: true, change: func(c *client.Client, d dirs) error {
+			return c.Rename(bg, d.parent, "sub", d.parent, "new", false)
+		}},
+		"move": {ofName: true, change: func(c *client.Client, d dirs) error {
+			return c.Rename(bg, d.parent, "sub", d.elsewhere, "sub", false)
+		}},
+		"a neighbour": {change: func(c *client.Client, d dirs) error {
+			_, err := c.Mkdir(bg, d.parent, "other", client.CreateOptions{})
+			return err
+		}},
+	} {
+		for _, by := range []string{"another client", "write-behind", "in a busy directory", "the pinner"} {
+			t.Run(name+", "+by, func(t *testing.T) {
+				bubble.Run(t, func(t *testing.T) {
+					w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+					begun := time.Now()
+					o := client.Options{Lease: true, Clock: func() time.Duration { return time.Since(begun) }}
+					mount := w.ClientWith(o)
+					o.WriteBehind = by == "write-behind"
+					changer := w.ClientWith(o)
+					d := dirs{parent: memcluster.Mkdir(t, changer, eggs.Root, "dir")}
+					d.elsewhere = memcluster.Mkdir(t, changer, eggs.Root, "elsewhere")
+					sub, err := changer.Mkdir(bg, d.parent, "sub", client.CreateOptions{Mode: 0o755})
+					must(t, err)
+					d.sub = sub.ID
+					var p pinner
+					var running sync.WaitGroup
+					ctx, stop := context.WithCancel(bg)
+					running.Go(func() { p.run(ctx, mount, d.parent, d.sub) })
+					defer running.Wait()
+					defer stop()
+					time.Sleep(time.Second)
+					for i := 0; i < 200 && by == "in a busy directory" || i == 0; i++ { // it is then not leased
+						memcluster.Put(t, changer, d.sub, fmt.Sprint(i), 1)
+						time.Sleep(2 * time.Millisecond)
+					}
+					if name, permissions := p.cached(); !name || !permissions {
+						t.Fatalf("the kernel caches the name: %t, the permissions: %t", name, permissions)
+					}
+					if by == "the pinner" {
+						changer = mount
+					}
+					start := time.Now()
+					must(t, x.change(changer, d))
+					limit := 50 * time.Millisecond
+					if by != "the pinner" && (x.ofName || x.permissions) {
+						limit = 500 * time.Millisecond
+						if name, permissions := p.cached(); name && x.ofName || permissions && x.permissions {
+							t.Error("the kernel still has the old state")
+						}
+					}
+					if took := time.Since(start); took > limit {
+						t.Errorf("the change took %v, want at most %v", took, limit)
+					}
+				})
+			})
+		}
+	}
+}

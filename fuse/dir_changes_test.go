@@ -1,0 +1,113 @@
+package fuse
+
+import (
+	"bufio"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
+	"eggsfs/internal/testing/seed"
+)
+
+// dirChangesProgram changes directories below one path as root. Without a pause, it then uses them below another path
+// as a stranger, and prints each result. "failover" prints a line, and waits for one.
+const dirChangesProgram = `
+import os, struct, sys
+changed, used = sys.argv[1:3]
+def acl(rights):
+    entries = [(1, 7, -1), (2, rights, 2002), (4, 5, -1), (16, 7, -1), (32, 5, -1)]
+    return struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *e) for e in entries)
+def use(dir, step):
+    os.seteuid(2002)
+    for call in (lambda: open(dir + "/name").read(), lambda: sorted(os.listdir(dir))[-1],
+                 lambda: open("%s/%d" % (dir, step), "x").close(), lambda: oct(os.stat(dir).st_mode)):
+        try: print(step, dir.replace(used, ""), call())
+        except OSError as e: print(step, dir.replace(used, ""), e.strerror)
+    os.seteuid(0)
+os.setegid(2002); os.setgroups([])
+for dir in "a", "a/x", "a/y", "b", "b/x", "b/y":
+    os.mkdir(changed + "/" + dir); os.chmod(changed + "/" + dir, 0o777); os.chown(changed + "/" + dir, 0, 0)
+    with open("%s/%s/name" % (changed, dir), "w") as f: f.write(dir)
+for step, line in enumerate(sys.argv[3:]):
+    op, dir, arg = line.split()
+    os.chdir(used + "/" + dir); use(".", step); use(used + "/" + dir, step + 1000)
+    path = changed + "/" + dir
+    if op == "chmod": os.chmod(path, int(arg, 8))
+    if op == "chown": os.chown(path, int(arg), -1)
+    if op == "setfacl": os.setxattr(path, "system.posix_acl_access", acl(int(arg)))
+    if op == "swap":
+        for old, new in (path, changed + "/tmp"), (changed + "/" + arg, path), (changed + "/tmp", changed + "/" + arg):
+            os.rename(old, new)
+    if op == "failover":
+        print("failover", flush=True); sys.stdin.readline(); os.chmod(path, int(arg, 8))
+    use(".", step + 2000); use(used + "/" + dir, step + 3000); use(used + "/" + dir[0] + "/x", step + 4000)
+`
+
+// randomDirChanges returns the arguments of dirChangesProgram.
+func randomDirChanges(rng *rand.Rand, n int) (steps []string) {
+	pick := func(from ...string) string { return from[rng.IntN(len(from))] }
+	for i := range n {
+		dir, mode := pick("a", "b", "a/x", "a/y", "b/x"), pick("700", "711", "755", "777")
+		step := pick("chmod "+dir+" "+mode, "chown "+dir+" "+pick("0", "2002"), "setfacl "+dir+" "+pick("0", "5", "7"),
+			pick("swap a b", "swap a/x a/y", "swap a/x b/x"))
+		if i == n/2 {
+			step = "failover " + dir + " 700"
+		}
+		steps = append(steps, step)
+	}
+	return steps
+}
+
+// TestRandomDirectoryChanges: a change of a directory's mode, owner, ACL or name holds on another mount once it has
+// returned, also in a working directory and after a failover. That mount's kernel went by the old state for a second.
+func TestRandomDirectoryChanges(t *testing.T) {
+	needs.Mount(t)
+	needs.Programs(t, "python3")
+	if inOwnProcess(t) {
+		return
+	}
+	r := newInMemory(t, memcluster.Config{Nodes: 3, Disks: 1})
+	r.mountBoth()
+	r.ok(os.Chmod(filepath.Dir(r.dir), 0o755))
+	steps, local := randomDirChanges(seed.Rand(t, 0), 16), r.localDir()
+	want := r.runDirChanges(local, local, steps, func() {})
+	got := r.runDirChanges(r.dir, r.otherDir, steps, func() {
+		for g := range r.world.Groups() {
+			if g < eggs.Shards {
+				r.world.Elect(g, (r.world.Leader(g)+1)%3)
+			}
+		}
+	})
+	for i := range want {
+		if i >= len(got) || got[i] != want[i] {
+			t.Fatalf("steps %q:\nwant %q\n got %q", steps, want[i], got[min(i, len(got)):min(i+1, len(got))])
+		}
+	}
+}
+
+// runDirChanges returns the lines that dirChangesProgram prints.
+func (r *testMount) runDirChanges(changed, used string, steps []string, failover func()) (lines []string) {
+	r.Helper()
+	cmd := exec.Command("python3", slices.Concat([]string{"-Sc", dirChangesProgram, changed, used}, steps)...)
+	cmd.Stderr = os.Stderr
+	input, err := cmd.StdinPipe()
+	r.ok(err)
+	output, err := cmd.StdoutPipe()
+	r.ok(err)
+	r.ok(cmd.Start())
+	for printed := bufio.NewScanner(output); printed.Scan(); {
+		if lines = append(lines, printed.Text()); printed.Text() == "failover" {
+			failover()
+			fmt.Fprintln(input)
+		}
+	}
+	r.ok(cmd.Wait())
+	return lines
+}
