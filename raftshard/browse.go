@@ -50,7 +50,7 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 		return err
 	}
 	for _, e := range out.Entries {
-		if v.GetSpans() && e.Name == v.GetName() && e.Attr != nil && !e.Attr.Transient {
+		if v.GetSpans() && e.Name == v.GetName() && e.Attr != nil && !e.Attr.Transient && !a.withholdsAttr(e.Attr) {
 			e.Spans = a.onlySpan(eggs.InodeID(e.Target), e.Attr.Size)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -31,12 +32,27 @@ func (a *query) readable(
 	return nil, 0, false, err
 }
 
+// withholds reports whether the caller must not get the spans of a file. A file has its present mark in all snapshots.
+func (a *query) withholds(f *FileRecord) bool {
+	_, secret := findXattr(f.GetXattrs(), fileattr.Secret)
+	return secret && wire.ReadsOnly(a.reader.ctx)
+}
+
+// withholdsAttr is withholds for a file's present attributes.
+func (a *query) withholdsAttr(at *wire.Attr) bool {
+	_, secret := at.Xattrs[fileattr.Secret]
+	return secret && wire.ReadsOnly(a.reader.ctx)
+}
+
 // getSpans answers with the spans in a range of a file, and with certificates that read their blocks.
 func (a *query) getSpans(v *wire.GetSpans) error {
 	id := eggs.InodeID(v.GetFile())
 	f, size, linked, err := a.readable(id, v.GetCookie(), v.GetMaintenance() && !wire.Guarded(a.reader.ctx))
 	if err != nil {
 		return err
+	}
+	if a.withholds(f) {
+		return fail(eggs.Permission, id, "", "the file holds a secret, which a reader key may not read")
 	}
 	from, end := v.GetOffset(), v.GetOffset()+v.GetLength()
 	if v.GetLength() == 0 || end < from || end > size {
@@ -188,7 +204,7 @@ func (a *query) neighbors(id eggs.InodeID, bits uint32) (all []*wire.Spans) {
 	a.r.Scan(key1(tableFile, id&^mask), after(key1(tableFile, id|mask)), false, func(k, val []byte) bool {
 		var f FileRecord
 		other := eggs.InodeID(u64(k[1:]))
-		if other != id && f.UnmarshalVT(val) == nil && f.Spans == 1 && a.sees(f.Volume) {
+		if other != id && f.UnmarshalVT(val) == nil && f.Spans == 1 && a.sees(f.Volume) && !a.withholds(&f) {
 			files = append(files, file{other, f.Size})
 		}
 		seen++

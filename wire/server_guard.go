@@ -22,6 +22,13 @@ func WithGuard(ctx context.Context, g Guard) context.Context {
 // which Guard.Allow does not see.
 func Guarded(ctx context.Context) bool { return ctx.Value(guardKey{}) != nil }
 
+// ReadsOnly reports whether a handler's context belongs to a peer whose guard says, by a method of that name, that it
+// may only read.
+func ReadsOnly(ctx context.Context) bool {
+	g, ok := GuardOf(ctx).(interface{ ReadsOnly() bool })
+	return ok && g.ReadsOnly()
+}
+
 // GuardOf returns the guard of the peer that a handler's context belongs to, or nil.
 func GuardOf(ctx context.Context) Guard {
 	g, _ := ctx.Value(guardKey{}).(Guard)

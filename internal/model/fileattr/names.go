@@ -13,6 +13,10 @@ const (
 	GatewayDir = ".eggss3"
 )
 
+// Secret is the extended attribute of a file whose content shards refuse to reader keys. Its value does not matter. It
+// is not hidden, so new versions and exact copies of the file keep it, whichever release writes them.
+const Secret = "user.eggsfs.secret"
+
 // BelongsToGateway reports whether a path is, or is below, an entry that restores and mirrors leave to the S3 gateway.
 func BelongsToGateway(path string) bool {
 	return strings.HasPrefix(path, GatewayDir) || strings.Contains(path, "/"+GatewayDir)

@@ -131,6 +131,9 @@ func PeerOf(conn net.Conn) auth.Identity {
 // Allow implements wire.Guard.
 func (g guard) Allow(m wire.Method, body []byte) error { return CheckRequest(g.who, m, body) }
 
+// ReadsOnly serves wire.ReadsOnly.
+func (g guard) ReadsOnly() bool { return g.who.Role == auth.Reader }
+
 // CheckRequest fails with Kind Permission unless who may call method m with the encoded request body.
 func CheckRequest(who auth.Identity, m wire.Method, body []byte) error {
 	r := permissions[m]
