@@ -83,7 +83,22 @@ func Open(o Options) (_ *Dir, err error) {
 		return nil, err
 	}
 	f.recordAncestor(o.Ancestor)
+	f.closeToOthers()
 	return f, nil
+}
+
+// closeToOthers makes the entries of the disk's directory private, and so all that is below them. Releases up to 0.9
+// let every user read them. The directory itself may be root's. What can't be changed, as on a read-only disk, is tried
+// again at the next Open.
+func (f *Dir) closeToOthers() {
+	names, _ := f.Names(".")
+	for _, name := range names {
+		var st unix.Stat_t
+		err := unix.Fstatat(f.fd, name, &st, unix.AT_SYMLINK_NOFOLLOW)
+		if err == nil && st.Mode&unix.S_IFMT != unix.S_IFLNK && st.Mode&0o077 != 0 {
+			_ = unix.Fchmodat(f.fd, name, st.Mode&0o7700, 0)
+		}
+	}
 }
 
 func (f *Dir) open(o Options) error {

@@ -8,6 +8,8 @@
 //	tmp/        files that are being written; emptied at every Open, unless the disk is read-only
 //	...         what the owner of the Dir puts there
 //
+// Only the process's user has access to the entries: Open closes those that are open to others.
+//
 // A directory is formatted when it is empty (lost+found and what an interrupted
 // formatting left do not count) and no certain disk is expected there. A
 // directory that should be a known disk and is empty, another's, or of another

@@ -22,7 +22,7 @@ func (f *Dir) OpenFile(name string, flag int) (*os.File, error) {
 		return nil, wrap("disk.OpenFile", f.at(name), err)
 	}
 	for {
-		fd, err := unix.Openat(f.fd, name, flag|unix.O_CLOEXEC, 0o644)
+		fd, err := unix.Openat(f.fd, name, flag|unix.O_CLOEXEC, 0o600)
 		if err == unix.EINTR {
 			continue
 		}
@@ -91,7 +91,7 @@ func (f *Dir) ReadFile(name string, limit int) ([]byte, error) {
 // killed may have made it without that.
 func (f *Dir) Mkdir(name string) error {
 	defer f.writes.begin(otherCall).end()
-	err := unix.Mkdirat(f.fd, name, 0o755)
+	err := unix.Mkdirat(f.fd, name, 0o700)
 	if err != nil && err != unix.EEXIST {
 		return wrap("disk.Mkdir", f.at(name), err)
 	}
