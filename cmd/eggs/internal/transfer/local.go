@@ -64,13 +64,16 @@ func (f *LocalFile) Write(b []byte) (int, error) {
 	return n, f.named(err)
 }
 
-// Finish gives the file its mode and its name. With durable it returns when both the content and the name are on the
-// disk.
+// Finish gives the file its mode and its name. If it replaces a file, it admits nobody new. With durable it returns
+// when both the content and the name are on the disk.
 func (f *LocalFile) Finish(mode fs.FileMode, durable bool) error {
 	if f.name == "" {
 		return f.Close()
 	}
-	err := f.Chmod(mode)
+	kept, err := keepLocalAccess(f.File, f.name, uint32(mode))
+	if err == nil {
+		err = f.Chmod(fs.FileMode(kept))
+	}
 	if err == nil {
 		err = f.content.end()
 	}

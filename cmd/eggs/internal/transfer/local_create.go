@@ -135,7 +135,12 @@ func (d *localDraft) setModeAndTimes(ctx context.Context, mode uint32, atime, mt
 	return d.localNode.setModeAndTimes(ctx, mode, atime, mtime)
 }
 
-func (d *localDraft) publish(ctx context.Context) (fileID, error) {
+func (d *localDraft) publish(ctx context.Context) (_ fileID, err error) {
+	if d.like.replaces != nil {
+		if d.like.mode, err = keepLocalAccess(d.f, d.a.path, d.like.mode); err != nil {
+			return fileID{}, err
+		}
+	}
 	if !d.side.preserve {
 		if err := setPlain(ctx, d, d.like); err != nil {
 			return fileID{}, err

@@ -23,6 +23,7 @@ type attrs struct {
 	device         uint64
 	symlink        string
 	xattrs         map[string][]byte // of a local inode: only with Options.Preserve. Valid stamps hold for subject()
+	replaces       *attrs            // of a copy with Options.KeepAccess: the regular file that has its name
 }
 
 // subject identifies the content for the stamps of the S3 gateway, alike on both sides.

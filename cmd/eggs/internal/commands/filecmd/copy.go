@@ -85,6 +85,9 @@ func (f copyFlags) isStream(sources int) bool {
 	return sources == 1 && !f.recursive && f.words() == nil
 }
 
+// keepsAccess reports whether put and get admit nobody new to a file that they replace.
+func (f copyFlags) keepsAccess() bool { return !f.recursive && !f.preserve }
+
 // copyOptions returns the options of a copy. For --verify it opens a second client, which done closes, and in which it
 // reads the sources as of at.
 func copyOptions(ctx context.Context, o *cli.Options, f copyFlags, sources []string, at cli.AtFlag) (
@@ -122,6 +125,7 @@ func putAll(
 	}
 	defer done()
 	put.Options, put.Count = opts, o.OnTerminal() && !f.dryRun
+	put.KeepAccess = f.keepsAccess()
 	put.AwaitDir = o.AwaitDirs(ctx, c, sources...)
 	early, err := runCopy(ctx, o, f, len(sources), put.Run)
 	if early {
@@ -151,6 +155,7 @@ func getAll(
 	}
 	defer done()
 	get.Options = opts
+	get.KeepAccess = f.keepsAccess()
 	get.AwaitDir = o.AwaitDirs(ctx, c, local)
 	early, err := runCopy(ctx, o, f, len(sources), get.Run)
 	if early && !errors.Is(err, client.ErrSnapshotRemoved) {
