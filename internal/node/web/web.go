@@ -7,7 +7,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
+	"net/url"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -71,8 +74,12 @@ type Server struct {
 func Listen(ln net.Listener, log *slog.Logger) *Server {
 	s := &Server{log: log, ln: ln}
 	s.SetWaiting("the node is starting")
+	handler := s.whenOpen(s.routes())
+	if addr, err := netip.ParseAddrPort(s.Addr()); err == nil && addr.Addr().IsLoopback() {
+		handler = refuseHostNames(handler)
+	}
 	s.http = &http.Server{
-		Handler: s.whenOpen(s.routes()), ReadTimeout: readTimeout, WriteTimeout: writeTimeout,
+		Handler: handler, ReadTimeout: readTimeout, WriteTimeout: writeTimeout,
 		MaxHeaderBytes: maxHeader, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	go func() {
@@ -99,6 +106,20 @@ func (s *Server) whenOpen(routes http.Handler) http.Handler {
 			return
 		}
 		routes.ServeHTTP(w, r)
+	})
+}
+
+// refuseHostNames serves only requests for localhost or an IP address. A web site can point any other name at loopback,
+// and then read the page through the operator's browser. A request without a host, as of HTTP/1.0, is no browser's.
+func refuseHostNames(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		host := (&url.URL{Host: r.Host}).Hostname()
+		if _, err := netip.ParseAddr(host); err != nil && r.Host != "" && !strings.EqualFold(host, "localhost") {
+			http.Error(w, "this page listens on loopback, so Host must be localhost or an IP address: "+
+				"use one in the URL, or let your proxy rewrite the header", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
 	})
 }
 
