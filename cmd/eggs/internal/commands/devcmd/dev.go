@@ -2,6 +2,7 @@
 package devcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -204,9 +205,10 @@ func (d *devCluster) startNodes(ctx context.Context) error {
 
 func (d *devCluster) log(i int) string { return filepath.Join(d.data, fmt.Sprintf("node%d.log", i+1)) }
 
-// spawn starts a program from the folder of the binaries. Its log is truncated first.
+// spawn starts a program from the folder of the binaries. Its log, which may name files, is truncated and made
+// private first.
 func (d *devCluster) spawn(name, program, log string, a ...string) (*procs.Process, error) {
-	if err := os.WriteFile(log, nil, 0o644); err != nil {
+	if err := cmp.Or(os.WriteFile(log, nil, 0o600), os.Chmod(log, 0o600)); err != nil {
 		return nil, err
 	}
 	return procs.Start(procs.Command{
