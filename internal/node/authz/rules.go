@@ -23,7 +23,7 @@ var permissions = map[wire.Method]*rule{
 			"list_colocated blocks_on_disk list_stored list_nameless stat_volumes stat_links compare_versions " +
 			"confinement",
 	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
-		auth.Reader: "dir name after limit holder client spans",
+		auth.Reader: "dir name after limit holder client spans pin",
 		auth.Client: "exclusive", // an exclusive lease makes other clients wait
 	})})},
 	wire.MethodCdc: {minRole: auth.Reader, fields: fields(&wire.CdcRequest{}, map[auth.Role]string{
