@@ -174,3 +174,59 @@ func TestRecordNotStored(t *testing.T) {
 	m.set("group", "")
 	m.fails(eggs.Unavailable, "forget-group 3000 3001 ")
 }
+
+// filterGetent passes the output of getent(1) through a command.
+func (m *machine) filterGetent(filter string) {
+	getent, err := exec.LookPath("getent")
+	require.NoError(m, err)
+	m.Setenv("PATH", m.dir+":"+os.Getenv("PATH"))
+	script := fmt.Sprintf("#!/bin/sh\n%s \"$@\" | %s\n", getent, filter)
+	require.NoError(m, os.WriteFile(filepath.Join(m.dir, "getent"), []byte(script), 0o755))
+}
+
+// TestJoinSeenLater: one gateway recorded a new group, and a slower one took its own lack of that group for an outage.
+func TestJoinSeenLater(t *testing.T) {
+	m := newMachine(t)
+	m.has(allIDs)
+	slower := m.gateway
+	m.restart()
+	faster := m.gateway
+	m.set("group", bothGroups+"new:x:3002:anna\n")
+	m.has("[2001 3000 3001 3002]")
+
+	m.gateway = slower
+	m.set("group", bothGroups)
+	m.has(allIDs)
+	m.set("group", "lab:x:3000:anna\nwiki:x:3001:\n") // it rewrites the record, which must keep the new group
+	m.has("[2001 3000]")
+	m.set("group", "")
+	m.fails(eggs.Unavailable, "forget-group 3000 ")
+	m.gateway = faster
+	m.fails(eggs.Unavailable, "forget-group 3000 3002 ")
+}
+
+// TestOutageWithoutMembers: with sssd's ignore_group_members, getent shows cached groups without members during an
+// outage. That counted as the user's removal, so lists came back short.
+func TestOutageWithoutMembers(t *testing.T) {
+	m := newMachine(t)
+	m.filterGetent("sed 's/[^:]*$//'")
+	m.has(allIDs)
+	m.set("group", "lab:x:3000:\nwiki:x:3001:\n")
+	m.fails(eggs.Unavailable, "forget-group 3000 3001 ")
+	m.restart()
+	m.set("group", "lab:x:3000:anna\nwiki:x:3001:\n") // one of two domains is back
+	m.fails(eggs.Unavailable, "forget-group 3001 ")
+	_, err := m.gateway.ForgetGroup(t.Context(), 3001)
+	require.NoError(t, err)
+	m.has("[2001 3000]")
+}
+
+// TestLastMemberLeaves: Alpine's getent prints an empty group with three fields, which counted as a missing group.
+func TestLastMemberLeaves(t *testing.T) {
+	m := newMachine(t)
+	m.filterGetent("sed 's/:$//'")
+	m.has(allIDs)
+	m.restart()
+	m.set("group", "lab:x:3000:ben\nwiki:x:3001:\n")
+	m.has("[2001]")
+}
