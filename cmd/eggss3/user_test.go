@@ -55,3 +55,25 @@ func TestAdviceNamesCluster(t *testing.T) {
 		}
 	}
 }
+
+// TestReadSecret: a byte-order mark, UTF-16 or a comment became part of the secret, and the account was then refused.
+func TestReadSecret(t *testing.T) {
+	const secret = "a sécret#1"
+	wide := ""
+	for _, r := range secret + "\r\n" {
+		wide += string([]byte{byte(r), 0})
+	}
+	for text, isValid := range map[string]bool{
+		secret: true, "\ufeff" + secret + "\r\n": true, "\xff\xfe" + wide: true, wide: true,
+		"# of ann\n\n  " + secret + "\n# end\n": true,
+
+		"": false, "#" + secret: false, secret + " # of ann": false, "ann\n" + secret: false, "ann\r" + secret: false,
+		"a s\xe9cret#1": false, secret + "\u200b": false,
+	} {
+		file := filepath.Join(t.TempDir(), "secret")
+		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+		if got, err := readSecret(file); (err == nil) != isValid || isValid && got != secret {
+			t.Errorf("%q: %q, %v", text, got, err)
+		}
+	}
+}

@@ -46,7 +46,7 @@ func ParseKey(text []byte) (*Key, error) {
 		return eggs.E("auth.ParseKey", eggs.Corrupt, fmt.Sprintf("line %d: %s", line, what))
 	}
 	var secrets, old []*secret
-	in := bufio.NewScanner(bytes.NewReader(plainText(text)))
+	in := bufio.NewScanner(bytes.NewReader(PlainText(text)))
 	for n := 1; in.Scan(); n++ {
 		f := strings.Fields(in.Text())
 		if len(f) == 0 || f[0] != oldMagic && f[0][0] == '#' {
@@ -99,9 +99,9 @@ func parseSecret(f []string) (*secret, string) {
 	return s, ""
 }
 
-// plainText returns a text as UTF-8 without a byte-order mark. Editors and shells of Windows save UTF-16, or
+// PlainText returns a text as UTF-8 without a byte-order mark. Editors and shells of Windows save UTF-16, or
 // such a mark. A key file begins with an ASCII character, by which UTF-16 without a mark is recognized.
-func plainText(b []byte) []byte {
+func PlainText(b []byte) []byte {
 	var order binary.ByteOrder
 	switch {
 	case bytes.HasPrefix(b, []byte{0xef, 0xbb, 0xbf}):
