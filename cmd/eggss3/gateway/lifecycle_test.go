@@ -171,8 +171,9 @@ func TestLifecycleFile(t *testing.T) {
 // directory's policy would not do as it says.
 func TestNoncurrentExpiry(t *testing.T) {
 	s := newStore(t)
-	s.setPolicy(memcluster.Policy(9*lifecycle.Day, 0))
+	s.setOwnPolicy(memcluster.Policy(9*lifecycle.Day, 0))
 	s.enableVersioning()
+	require.NoError(t, s.c.SetPolicy(bg, s.bucket, nil, client.TagSnapshot)) // it inherits the policies below
 	const rule = "<NoncurrentVersionExpiration><NoncurrentDays>3</NoncurrentDays>" +
 		"<NewerNoncurrentVersions>1</NewerNoncurrentVersions></NoncurrentVersionExpiration>"
 	c, err := lifecycle.Parse([]byte("<LifecycleConfiguration><Rule><Status>Enabled</Status>" + rule +

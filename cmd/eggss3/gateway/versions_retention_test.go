@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/s3response"
 
+	"eggsfs/client"
 	"eggsfs/cmd/eggss3/lifecycle"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
@@ -28,6 +29,11 @@ const noncurrentInThree = "<NoncurrentVersionExpiration><NoncurrentDays>3</Noncu
 func (s *store) enableVersioning() {
 	s.Helper()
 	require.NoError(s, s.PutBucketVersioning(s.ctx, "bkt", types.BucketVersioningStatusEnabled))
+}
+
+// setOwnPolicy sets policies on the bucket's directory.
+func (s *store) setOwnPolicy(p *wire.Policies) {
+	require.NoError(s, s.w.operator().SetPolicy(bg, s.bucket, p, 0))
 }
 
 // collectAfter advances the cluster's clock, and runs a collector.
@@ -115,8 +121,8 @@ func TestUntilDeletedProtects(t *testing.T) {
 func TestRetentionOfBuckets(t *testing.T) {
 	for want, prepare := range map[string]func(*store){
 		"until-deleted": func(*store) {},
-		"30d+2":         func(s *store) { s.setPolicy(memcluster.Policy(30*lifecycle.Day, 2)) },
-		"1h":            func(s *store) { require.NoError(s, s.c.SetPolicy(bg, s.bucket, memcluster.Policy(time.Hour, 0), 0)) },
+		"30d+2":         func(s *store) { s.setOwnPolicy(memcluster.Policy(30*lifecycle.Day, 2)) },
+		"1h":            func(s *store) { s.setOwnPolicy(memcluster.Policy(time.Hour, 0)) },
 		"1d": func(s *store) {
 			asReleased := func(x *settings) { x.Versioning = []versioning{{Status: types.BucketVersioningStatusEnabled}} }
 			require.NoError(s, s.change(s.ctx, "bkt", asReleased))
@@ -136,6 +142,51 @@ func TestRetentionOfBuckets(t *testing.T) {
 			t.Errorf("%s: the log has %q", want, log.String())
 		}
 	}
+}
+
+// TestVersioningThatErases: versioning was enabled below /home, whose retention then erased the versions after a week.
+func TestVersioningThatErases(t *testing.T) {
+	week, kept := memcluster.Policy(7*lifecycle.Day, 0), retention.Tags(retention.UntilDeleted)
+	budget := &wire.Policies{History: &wire.HistoryPolicy{MaxBytes: 1 << 30}}
+	for name, c := range map[string]struct {
+		above, own *wire.Policies
+		cause      string // empty: it is accepted
+	}{
+		"inherited retention":          {week, nil, "inherited policy snapshot=7d"},
+		"own retention below a budget": {budget, week, "budget"},
+		"own retention":                {week, week, ""},
+		"inherited until-deleted":      {kept, budget, ""},
+		"budget without a retention":   {budget, nil, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStore(t)
+			s.setPolicy(c.above)
+			if c.own != nil {
+				s.setOwnPolicy(c.own)
+			}
+			if c.cause != "" {
+				err := s.PutBucketVersioning(s.ctx, "bkt", types.BucketVersioningStatusEnabled)
+				wantRefusal(t, err, "InvalidBucketState", c.cause)
+				wantRefusal(t, err, "InvalidBucketState", "eggs policy set /bkt snapshot=until-deleted")
+				if got, err := s.GetBucketVersioning(s.ctx, "bkt"); err != nil || got.Status != nil {
+					t.Errorf("after the refusal: %v, %v", got.Status, err)
+				}
+				s.setOwnPolicy(kept)
+			}
+			s.enableVersioning()
+		})
+	}
+}
+
+// TestInheritedRetentionStays: object lock is accepted below a retention, and so is a repeated request for versioning.
+func TestInheritedRetentionStays(t *testing.T) {
+	s := newStore(t)
+	s.enableVersioning()
+	require.NoError(t, s.c.SetPolicy(bg, s.bucket, nil, client.TagSnapshot))
+	s.setPolicy(memcluster.Policy(7*lifecycle.Day, 0))
+	s.enableVersioning()
+	require.NoError(t, s.CreateBucket(s.ctx, &s3.CreateBucketInput{Bucket: new("locked"), ObjectLockEnabledForBucket: new(true)}, nil))
+	require.NoError(t, s.PutBucketVersioning(s.ctx, "locked", types.BucketVersioningStatusEnabled))
 }
 
 // TestBudgetOfBucket: the list of buckets promised a retention of 7d, while a budget erased versions earlier.

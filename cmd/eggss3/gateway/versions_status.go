@@ -3,7 +3,9 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
+	"path"
 	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -11,6 +13,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/retention"
 )
 
 // versioning is a time in which a bucket keeps versions, or pauses that.
@@ -78,6 +81,32 @@ func checkKeepsVersions(ctx context.Context, c cluster, dir eggs.InodeID) error 
 	return err
 }
 
+// checkNotErased fails if the versions of a bucket would be erased by a retention that was not chosen for the bucket,
+// or by a budget. No S3 client could learn of that.
+func checkNotErased(ctx context.Context, g *Gateway, name string, bucket eggs.InodeID) error {
+	p, err := Lifecycles{g: g, enabling: true}.policiesOf(ctx, bucket)
+	if err != nil || p.Snapshot == retention.UntilDeleted {
+		return err
+	}
+	dir, err := g.c.Stat(ctx, bucket)
+	if err != nil {
+		return err
+	}
+	budget, err := g.budgetOver(ctx, bucket, p.Snapshot)
+	cause := "A budget for old versions (the policy history)"
+	if dir.Policies.GetSnapshot() == nil {
+		cause = "The inherited policy snapshot=" + retentionText(p.Snapshot)
+	} else if budget == 0 {
+		return err
+	}
+	return s3err.APIError{
+		Code: "InvalidBucketState", HTTPStatusCode: http.StatusConflict,
+		Description: fmt.Sprintf("%s would erase the noncurrent versions of bucket %s. The operator of the cluster "+
+			"can keep them: eggs policy set %s snapshot=%s", cause, name, path.Join(g.top, name),
+			retention.UntilDeletedName),
+	}
+}
+
 // prepareVersioning checks that a bucket can have versioning, and sets its retention. One that has versioning already
 // keeps its policy, since tools repeat the request.
 func prepareVersioning(ctx context.Context, g *Gateway, name string, bucket eggs.InodeID) error {
@@ -88,6 +117,9 @@ func prepareVersioning(ctx context.Context, g *Gateway, name string, bucket eggs
 	rules := Lifecycles{g: g, enabling: s.versioningNow() != types.BucketVersioningStatusEnabled}
 	err = cmp.Or(checkKeepsVersions(ctx, g.c, bucket), rules.checkVersioning(ctx, name, bucket))
 	if err != nil || !rules.enabling {
+		return err
+	}
+	if err := checkNotErased(ctx, g, name, bucket); err != nil {
 		return err
 	}
 	return keepVersions(ctx, g.c, bucket)
