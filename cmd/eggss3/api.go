@@ -73,7 +73,11 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 
 // route is a middleware that serves the operations that versitygw lacks, or serves incompletely.
 func (a *api) route(ctx fiber.Ctx) error {
-	ctx.Locals(callerKey{}, &caller{Ctx: ctx})
+	c := &caller{Ctx: ctx}
+	if ctx.Get(copySourceHeader) == "" {
+		c.bucket, c.key = bucketAndKey(ctx, a.domain)
+	}
+	ctx.Locals(callerKey{}, c)
 	o := operationOf(ctx)
 	switch {
 	case isCopy(ctx):

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 
 	"github.com/gofiber/fiber/v3"
@@ -15,9 +16,19 @@ import (
 type caller struct {
 	mu sync.Mutex // DeleteObjects is concurrent, and fasthttp parses headers lazily
 	fiber.Ctx
+	bucket, key string // of the path; empty for a copy, which has two objects
 }
 
 type callerKey struct{}
+
+// onlyKey returns the key of a request that concerns a single file of a bucket, and otherwise "".
+func onlyKey(ctx context.Context, bucket string) string {
+	c, _ := ctx.Value(callerKey{}).(*caller)
+	if c == nil || c.bucket != bucket || strings.HasSuffix(c.key, "/") {
+		return ""
+	}
+	return c.key
+}
 
 // authorizeAction implements gateway.Gateway.Authorize. versitygw checks one fixed action for an anonymous request,
 // takes an ACL's WRITE for control of object locks, and checks a bypass only if it has seen a lock.

@@ -50,9 +50,12 @@ func (b backend) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]
 // GetBucketPolicy adds a statement when the policy is evaluated for the owner, or for a person in a bucket without one.
 // Without a policy, versitygw would not let the owner bypass governance mode.
 func (b backend) GetBucketPolicy(ctx context.Context, bucket string) ([]byte, error) {
-	text, err := b.Gateway.GetBucketPolicy(ctx, bucket)
+	if managesPolicy(ctx) {
+		return b.Gateway.GetBucketPolicy(ctx, bucket)
+	}
+	text, err := b.PolicyFor(ctx, bucket, accountOf(ctx).Access, onlyKey(ctx, bucket))
 	none := errors.Is(err, s3err.GetAPIError(s3err.ErrNoSuchBucketPolicy))
-	if err != nil && !(none && (bypasses(ctx) || hasPerson(ctx))) || managesPolicy(ctx) {
+	if err != nil && !(none && (bypasses(ctx) || hasPerson(ctx))) {
 		return text, err
 	}
 	acl, failed := b.bucketACL(ctx, bucket)

@@ -14,6 +14,9 @@ import (
 	"eggsfs/cmd/eggss3/gateway"
 )
 
+// maxPolicy is the size of the largest new bucket policy, in bytes, as in S3.
+const maxPolicy = 20 << 10
+
 // anyAction matches the action "*" of a policy, which versitygw knows only as "s3:*".
 var anyAction = regexp.MustCompile(`("Action"\s*:\s*\[?\s*")\*"`)
 
@@ -34,6 +37,9 @@ func (a *api) putPolicy(r *routedRequest) error {
 			return a.authorize(r, action, auth.PermissionWriteAcp)
 		},
 		func(fiber.Ctx) error {
+			if size := len(r.BodyRaw()); size > maxPolicy {
+				return malformedPolicy("The policy has %d bytes, and may have at most %d.", size, maxPolicy)
+			}
 			r.request.SetBody(anyAction.ReplaceAll(r.BodyRaw(), []byte(`${1}s3:*"`)))
 			return checkPolicyElements(r.request.Body())
 		},

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -72,4 +73,28 @@ func (s *server) testEmptyPrefix(t *testing.T) {
 			}
 		}
 	}
+}
+
+// testPolicySize: a policy of megabytes was accepted, and slowed every request to its bucket.
+func (s *server) testPolicySize(t *testing.T) {
+	s.expect(t, 200, "PUT /sizes", "")
+	policy := policyOf("Allow * GetObject sizes/*")
+	largest := policy + strings.Repeat(" ", 20480-len(policy))
+	s.expect(t, 400, "PUT /sizes?policy", largest+" ").has(t, "MalformedPolicy", "at most 20480")
+	s.expect(t, 404, "GET /sizes?policy", "")
+	s.expect(t, 204, "PUT /sizes?policy", largest)
+}
+
+// testStatementsOfKey: a request is decided by the statements for its key, however that is spelled. A copy has two.
+func (s *server) testStatementsOfKey(t *testing.T) {
+	owner, guest := s.addUser(t, "selector"), s.addUser(t, "selectee")
+	owner.expect(t, 200, "PUT /selected", "")
+	owner.expect(t, 204, "PUT /selected?policy", policyOf("Allow selectee GetObject,PutObject selected/a+ä%",
+		"Allow selectee PutObject selected/copy", "Allow selectee PutObject selected/dir/"))
+	const key = "selected/a%2B%C3%A4%25"
+	guest.expect(t, 200, "PUT /"+key, "x")
+	guest.expect(t, 200, "GET /"+key, "")
+	guest.expect(t, 200, "PUT /selected/copy\nx-amz-copy-source: "+key, "")
+	guest.expect(t, 200, "PUT /selected/dir/", "")
+	guest.expect(t, 403, "GET /selected/copy", "")
 }

@@ -89,6 +89,8 @@ func TestRequests(t *testing.T) {
 	t.Run("policy elements", s.testPolicyElements)
 	t.Run("policy variables", s.testPolicyVariables)
 	t.Run("empty prefix", s.testEmptyPrefix)
+	t.Run("size of a policy", s.testPolicySize)
+	t.Run("statements of a key", s.testStatementsOfKey)
 	t.Run("elements", s.testElements)
 	t.Run("empty elements", s.testEmptyElements)
 	t.Run("last chunk", s.testLastChunk)

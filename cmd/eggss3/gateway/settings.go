@@ -25,7 +25,8 @@ type settings struct {
 	Website    string            `json:"website,omitempty"`
 	Versioning []versioning      `json:"versioning,omitempty"` // oldest first; none: it was never switched on
 
-	owner string // of the ACL
+	owner  string        // of the ACL
+	policy *parsedPolicy // nil if Policy is empty or invalid
 }
 
 // Limits of settings.
@@ -144,6 +145,7 @@ func (g *Gateway) readSettings(ctx context.Context, file eggs.InodeID) (*setting
 		return nil, &eggs.Error{Op: "gateway.settings", Inode: file, Kind: eggs.Corrupt, Err: err}
 	}
 	s.owner = acl.Owner
+	s.policy = parsePolicy(s.Policy)
 	if s.validate() != nil { // an earlier release has turned ACLs off, and kept the grants
 		s.ACL = privateACL(s.owner)
 	}
