@@ -103,6 +103,7 @@ func TestPersons(t *testing.T) {
 		"every operation": site.testEveryOperation, "above the bucket": site.testAboveBucket, "volumes": site.testVolumes,
 		"lookups": site.testLookups, "uploads": site.testUploads, "copies": site.testCopies, "versions": site.testVersions,
 		"owned bucket": site.testOwnedBucket, "grants of an admin": site.testAdminsGrants, "commands": site.testCommands,
+		"new bucket": site.testNewBucket,
 	} {
 		t.Run(name, func(t *testing.T) { x.T = t; test(x) })
 	}
@@ -244,6 +245,8 @@ func (x site) testCopies() {
 		want := map[string]uint32{"copy": 0o750, "parts": 0o600, "replaced": 0o604}
 		if bucket == "plain" {
 			want["copy"], want["parts"] = 0o644, 0o644
+		} else if by == x.anna { // others can't read the source
+			want["replaced"] = 0o600
 		}
 		for name, mode := range want {
 			if got := x.stat(bucket + "/" + name).Mode; got != mode {
@@ -330,4 +333,19 @@ func (x site) testCommands() {
 	x.anna.expect(x.T, 204, "DELETE /ruled?lifecycle", "")
 	x.run(exitOK, "bucket chown --none ruled")
 	x.ben.expect(x.T, 200, "GET /ruled", "")
+}
+
+// testNewBucket: a grant is enough for an account without a user. One with a user also needs rights on the mount.
+func (x site) testNewBucket() {
+	owner := x.admin.addUser(x.T, "maker", "--dir", "/home", "--uid", "5", "--gid", "5")
+	service := x.admin.addUser(x.T, "service", "--dir", "/home", "--uid", "6", "--gid", "6")
+	owner.expect(x.T, 200, "PUT /granted", "")
+	owner.expect(x.T, 200, "PUT /granted/dir/a", "a")
+	owner.expect(x.T, 204, "PUT /granted?policy", policyOf("Allow * GetObject,PutObject granted/*"))
+	service.expect(x.T, 200, "GET /granted/dir/a", "")
+	service.expect(x.T, 200, "PUT /granted/b", "b")
+	service.expectAnonymous(x.T, 200, "GET /granted/dir/a")
+	x.ben.expect(x.T, 403, "GET /granted/dir/a", "")
+	x.set("granted", 5, 9, 0o750)
+	x.ben.expect(x.T, 200, "GET /granted/dir/a", "")
 }

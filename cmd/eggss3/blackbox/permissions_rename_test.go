@@ -51,6 +51,10 @@ var renameCases = []renameCase{
 	{"file of a foreign group", "touch f; setfacl -m u:4001:r f; chgrp 5003 f", "f", "g", "ben:r", ""},
 	{"over an open file", "touch f g; chgrp 5002 f", "f", "g", subgroup, ""},
 	{"over a colleague's file", "touch f g; chgrp 5002 f; chown 4001 g", "f", "g", subgroup, ""},
+	{"private file over an open one", "touch f g; chmod 600 f", "f", "g", "nobody", ""},
+	{"private file over a colleague's", "touch f g; chmod 600 f; chown 4001 g", "f", "g", "nobody", ""},
+	{"over a file whose owner is an outsider", "touch f g; chgrp 5002 f g; chmod o= g; chown 4001 g", "f", "g", subgroup, ""},
+	{"over a colleague's equal file", "touch f g; chmod o= g; chown 4001 g", "f", "g", wholeTeam, ""},
 	{"private folder", "mkdir -m 700 d; touch d/f", "d/f", "e/f", "nobody", ""},
 	{"private folder above", "mkdir -p d/s; chmod 700 d; touch d/s/f", "d/s/f", "a/e/s/f", "nobody", ""},
 	{"folder of the subgroup", "mkdir d; chgrp 5002 d; touch d/f", "d/f", "e/f", subgroup, ""},
@@ -67,6 +71,20 @@ var renameCases = []renameCase{
 		"into a guest's folder", "mkdir e; setfacl -m u:4003:x . e; setfacl -dm u:4003:r e; touch f",
 		"f", "e/f", wholeTeam, wholeTeam + " guest:r",
 	},
+}
+
+// markerCases rename the folder d to e, and first put the markers of e and its two subfolders.
+var markerCases = []struct {
+	name            string
+	before, between string // scripts that run before and after the puts
+	first, second   string // who can use the file in each subfolder
+}{
+	{"open folder", "true", "", wholeTeam, wholeTeam},
+	{"private folder", "chmod 700 d", "", "nobody", "nobody"},
+	{"private folder in the subgroup's", "chgrp 5002 d; chmod 2770 d; chmod 700 d/t", "", subgroup, "nobody"},
+	{"folder that has a file", "chmod 700 d", "touch e/t/other", wholeTeam, wholeTeam},
+	{"folder of a colleague", "chmod 700 d", "chown 4001 e", wholeTeam, wholeTeam},
+	{"folder with a chosen mode", "chmod 700 d", "chmod 2770 e", wholeTeam, wholeTeam},
 }
 
 // renames is a bucket in which one user renames.
@@ -100,6 +118,19 @@ func judgeRenames(t *testing.T, s *system, mover *subject) {
 				x.wantUsers(c.from, c.before)
 				require.NoError(t, x.rename(c.from, c.to, inParts))
 				x.wantUsers(c.to, cmp.Or(c.after, c.before))
+			})
+		}
+		for _, c := range markerCases {
+			t.Run(fmt.Sprintf("after markers: %s, in parts: %t", c.name, inParts), func(t *testing.T) {
+				x := newBucket(t, "mkdir -p d/s d/t; touch d/s/f d/t/f; chmod o= d/s/f d/t/f; "+c.before)
+				for _, key := range []string{"e/", "e/s/", "e/t/"} {
+					_, err := mover.s3.PutObject(t.Context(), x.name, key, strings.NewReader(""), 0, "", "", minio.PutObjectOptions{})
+					require.NoError(t, err)
+				}
+				x.shell(c.between)
+				require.NoError(t, errors.Join(x.rename("d/s/f", "e/s/f", inParts), x.rename("d/t/f", "e/t/f", inParts)))
+				x.wantUsers("e/s/f", c.first)
+				x.wantUsers("e/t/f", c.second)
 			})
 		}
 	}

@@ -86,7 +86,7 @@ func TestBuckets(t *testing.T) {
 	ann, bob := auth.Account{Access: "ann", UserID: 7, GroupID: 8}, auth.Account{Access: "bob"}
 	id := makeBucket(t, g, "first", ann)
 	makeBucket(t, other, "first-2", bob)
-	if a, err := c.Walk(bg, "/s3/first"); err != nil || a.ID != id || a.UID != 7 || a.GID != 8 || a.Mode != 0o755 {
+	if a, err := c.Walk(bg, "/s3/first"); err != nil || a.ID != id || a.UID != 7 || a.GID != 8 || a.Mode != 0o700 {
 		t.Errorf("%+v, %v", a, err)
 	}
 	_, err = c.Mkdir(bg, top(t, g), "mounted", client.CreateOptions{Mode: 0o755})

@@ -1,8 +1,8 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggss3/users"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/setid"
 )
 
 // user returns the stored account of an access key. It is the zero value for a request without a signature.
@@ -78,10 +79,11 @@ func (g *Gateway) GiveBucket(ctx context.Context, name, access string) (t Transf
 func transferTo(to *users.User, dir *client.Attr, ofUsers bool) Transfer {
 	t := Transfer{dir.UID, dir.GID, to.UID, to.GID}
 	groupHasMore := dir.Mode>>3&^dir.Mode&0o7 != 0 // than others
+	mayBeTeams := ofUsers || dir.Mode&setid.Group != 0
 	switch {
 	case dir.UID == to.UID, ofUsers && !to.HasUID() && dir.UID != 0:
 		t.UID, t.GID = dir.UID, dir.GID
-	case ofUsers && dir.GID != 0 && groupHasMore:
+	case mayBeTeams && dir.GID != 0 && groupHasMore:
 		t.GID = dir.GID
 	}
 	return t
@@ -128,9 +130,7 @@ func (s *settings) keys() []string {
 		}
 		all[g.Access] = true
 	}
-	var policy auth.BucketPolicy
-	_ = json.Unmarshal([]byte(s.Policy), &policy) // it was checked when it was put, and may be empty
-	for _, statement := range policy.Statement {
+	for _, statement := range cmp.Or(s.policy, &parsedPolicy{}).statements {
 		for key := range statement.Principals {
 			all[key] = true
 		}

@@ -2,10 +2,12 @@ package gateway
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
 	"path"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/versity/versitygw/auth"
@@ -146,7 +148,7 @@ func TestSetGroupID(t *testing.T) {
 	}
 	share(u.w.root, 77)
 	team := memcluster.Mkdir(t, u.c, makeBucket(t, u.Gateway, "bkt", auth.Account{}), "team")
-	want("/bkt", 0o2755, 77)
+	want("/bkt", 0o2770, 77)
 	share(team, 78)
 
 	_, err := u.PutObject(u.ctx, putting("team/new/put", "data"))
@@ -162,5 +164,36 @@ func TestSetGroupID(t *testing.T) {
 	}
 	if left, _, _, err := u.c.ReadDir(u.ctx, team, 0, 10, false); err != nil || len(left) != 0 {
 		t.Errorf("the directories did not go with their last objects: %v, %v", left, err)
+	}
+}
+
+// TestNewBucketIsPrivate: it had the mode 0755, so every user of a mount could read its objects. A bucket that its
+// parent shares stays with that group when it gets another owner.
+func TestNewBucketIsPrivate(t *testing.T) {
+	u, as := withAccounts(t)
+	for parent, want := range map[uint32]uint32{0o755: 0o700, 0o1777: 0o700, 0o2775: 0o2770, 0o2755: 0o2750} {
+		_, err := u.w.operator().SetAttr(bg, u.w.root, client.SetAttr{Mode: &parent, GID: new(uint32(77))})
+		u.must(err)
+		name := fmt.Sprintf("below-%o", parent)
+		bucket := makeBucket(t, gatewayTo(u.w, "/"), name, as["ann"].by)
+		u.must(u.ChangeBucketOwner(bg, name, "ben"))
+		a, err := u.w.Client().Stat(bg, bucket)
+		if u.must(err); a.Mode != want || (a.GID == 77) != (want != 0o700) {
+			t.Errorf("%s has the mode %o and the group %d, want the mode %o", name, a.Mode, a.GID, want)
+		}
+	}
+}
+
+// TestNewFolderAges: a move does not close an empty folder that has been in use for long.
+func TestNewFolderAges(t *testing.T) {
+	s := newStore(t)
+	_, err := s.PutObject(s.ctx, putting("folder/", ""))
+	require.NoError(t, err)
+	e, err := s.c.Lookup(bg, s.bucket, "folder")
+	require.NoError(t, err)
+	for age, want := range map[time.Duration]bool{23 * time.Hour: true, 25 * time.Hour: false} {
+		if isNew, err := s.c.isNewFolder(bg, e, owned(s.ctx, dirMode), e.Time+eggs.Time(age)); isNew != want || err != nil {
+			t.Errorf("after %v it is new: %t, %v", age, isNew, err)
+		}
 	}
 }
