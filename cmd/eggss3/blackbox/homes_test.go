@@ -118,6 +118,8 @@ func TestHomes(t *testing.T) {
 	admin := h.addMember("admin", "eggss3 user add anna --admin --dir /home")
 	for _, bucket := range []string{"anna", "ben", "team"} {
 		anna.isRefused("AccessDenied", anna.s3.EnableVersioning(t.Context(), bucket))
+		anna.isRefused("InvalidBucketState", admin.s3.EnableVersioning(t.Context(), bucket)) // /home has a retention
+		h.asRoot("eggs policy set /home/" + bucket + " snapshot=until-deleted")
 		require.NoError(t, admin.s3.EnableVersioning(t.Context(), bucket))
 	}
 	useClients(anna, ben, olga)
@@ -147,6 +149,7 @@ func TestHomesOfReleasedAccounts(t *testing.T) {
 		"Principal": {"AWS": ["ben"]}, "Resource": ["arn:aws:s3:::team", "arn:aws:s3:::team/*"],
 		"Action": ["s3:Get*", "s3:List*", "s3:PutObject", "s3:DeleteObject*", "s3:AbortMultipartUpload"]}]}`))
 	for bucket, owner := range map[string]*member{"anna": anna, "team": anna, "ben": ben} {
+		h.asRoot("eggs policy set /home/" + bucket + " snapshot=until-deleted")
 		require.NoError(t, owner.s3.EnableVersioning(t.Context(), bucket))
 	}
 	ben.isRefused("AccessDenied", ben.s3.SetBucketPolicy(t.Context(), "team", ""))
