@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"cmp"
-	"slices"
 	"sync"
 	"time"
 
@@ -188,8 +187,11 @@ func (t *inodeTable) insert(f *file) {
 	if f.state.unpublished() {
 		t.unpublished++
 	}
-	if others := t.files[f.at]; len(others) > 0 { // some of these versions may be on their way
-		f.siblings = slices.Clone(others[0].siblings)
+	// Only the versions that are on their way. An earlier one may be of a file that another mount has renamed.
+	for _, x := range t.files[f.at] {
+		if x.siblings.sending != 0 {
+			f.siblings.add(x.siblings.sending)
+		}
 	}
 	if f.hasName() {
 		t.files[f.at] = append(t.files[f.at], f)

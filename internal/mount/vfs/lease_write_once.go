@@ -272,6 +272,9 @@ func (f writeOnce) relink(to dentry) {
 // the name, and the other overwrites of the same file. Among them, the last close wins. io is held.
 func (f *file) noteSending(id eggs.InodeID) {
 	t := f.fs.inodes
+	t.mu.Lock()
+	f.siblings.sending = id // for the files that are opened from now on
+	t.mu.Unlock()
 	siblings := slices.DeleteFunc(t.filesAt(f.info().at), f.replacesOtherFile)
 	for _, x := range f.otherOverwrites() {
 		x.lease.SetSuccessor(id)
@@ -282,7 +285,7 @@ func (f *file) noteSending(id eggs.InodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, x := range siblings {
-		x.siblings = append(x.siblings[max(0, len(x.siblings)+1-maxSiblings):], id)
+		x.siblings.add(id)
 	}
 }
 
@@ -309,7 +312,7 @@ func (f *file) replacesOtherFile(x *file) bool {
 func (f *file) isSiblings(version eggs.InodeID) bool {
 	f.fs.inodes.mu.RLock()
 	defer f.fs.inodes.mu.RUnlock()
-	return slices.Contains(f.siblings, version)
+	return f.siblings.has(version)
 }
 
 // leaseReopened gives a published file that is opened for writing its lease. It counts the handle, so that no other

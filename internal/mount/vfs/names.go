@@ -59,7 +59,7 @@ func (t *inodeTable) supersede(f *file) {
 	for _, x := range slices.Clone(t.files[f.at]) {
 		switch {
 		case x == f:
-		case x.lease.Exists() && !f.isChangeable() && !slices.Contains(x.siblings, f.id): // see replacesOtherFile
+		case x.lease.Exists() && !f.isChangeable() && !x.siblings.has(f.id): // see replacesOtherFile
 		case x.state.unpublished():
 			x.claim.FoundTaken()
 		case !x.isChangeable(): // otherwise locate finds out what has the name

@@ -5,6 +5,8 @@ import (
 	"io"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
@@ -143,10 +145,61 @@ func TestLeaseOnSiblingsVersion(t *testing.T) {
 		a.writeAt(first, 0, "first")
 		a.closeFile(first)
 		a.ok(last.file.updateName())
-		a.ok(last.Fsync())
+		last.file.io.Lock()
+		err := writeOnce{last.file}.renewLease(a.ctx)
+		last.file.io.Unlock()
+		a.ok(err)
 		rival := b.openToOverwrite(3, at)
 		b.fails("another mount's write", tryWrite(rival, 1, 1), eggs.ReadOnly)
 		rival.Release()
+		a.closeFile(last)
+		a.hasAt(at, "\x00last")
+	})
+}
+
+// TestSiblingOfRemovedFile: an overwrite whose file another mount has renamed and removed leaves alone an unrelated file
+// of the old name. A file that was opened there inherited the overwrite's siblings, so that it passed for the same file,
+// and the overwrite's close replaced it.
+func TestSiblingOfRemovedFile(t *testing.T) {
+	for _, overwritten := range []bool{false, true} {
+		t.Run(fmt.Sprint("overwritten=", overwritten), func(t *testing.T) {
+			runTwo(t, false, func(a, b *testFS) {
+				a.putElsewhere("f", "old")
+				old := dentry{eggs.Root, "f"}
+				first, last := a.openToOverwrite(1, old), a.openToOverwrite(2, old)
+				a.writeAt(first, 0, "first")
+				a.writeAt(last, 0, "last")
+				at := renames["a mount renames"](b, 0)
+				a.closeFile(first)
+				b.ok(b.Unlink(Caller{}, at.dir, at.name))
+				_, err := last.file.lease.Refresh(a.ctx, false) // as a heartbeat does
+				a.ok(err)
+				if overwritten {
+					a.putElsewhere("f", "theirs")
+				}
+				a.put("f", unix.O_TRUNC, 0, "unrelated")
+				a.closeFile(last)
+				a.hasAt(old, "unrelated")
+			})
+		})
+	}
+}
+
+// TestSiblingOnItsWay: a file that is opened while its sibling's link is in progress counts that version as its own
+// mount's, and so may write in place and replace it.
+func TestSiblingOnItsWay(t *testing.T) {
+	runTwo(t, false, func(a, _ *testFS) {
+		a.putElsewhere("f", "old")
+		at := dentry{eggs.Root, "f"}
+		first := a.openToOverwrite(1, at)
+		a.writeAt(first, 0, "first")
+		first.file.noteSending(first.file.node) // as its close does before the link
+		last := a.openToOverwrite(2, at)
+		if !last.file.isSiblings(first.file.node) {
+			t.Error("the version on its way is no sibling")
+		}
+		a.closeFile(first)
+		a.writeAt(last, 1, "last")
 		a.closeFile(last)
 		a.hasAt(at, "\x00last")
 	})
