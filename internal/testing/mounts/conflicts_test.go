@@ -1,6 +1,7 @@
 package mounts
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -72,6 +73,12 @@ func (d *draft) rebase(theirs version) bool {
 		d.data, d.tail = d.data+mine[d.tail:], len(d.data)
 	}
 	return mine != ""
+}
+
+// mergesToNothing reports whether the publish of a changeable draft would only adopt another mount's version.
+func (m *model) mergesToNothing(d *draft) bool {
+	f := cmp.Or(d.base, m.files[d.path])
+	return f != nil && d.data == "" && !d.displaces && d.from.number != f.number && !d.replacesWhole(f.version)
 }
 
 // next returns the version that a draft becomes.

@@ -143,10 +143,14 @@ func (w *world) syncBeforeMove(by *mount, t target) (synced bool) {
 	return synced
 }
 
-// recallLines follows a reader's open, which has the other mounts publish what they have appended to the file.
-func (w *world) recallLines(by *mount, f *file) {
+// recallLines follows a reader's open, which has the other mounts publish what they have appended to the file. A
+// synced file in a write-once directory is changeable only on its own mount, and is no log.
+func (w *world) recallLines(by *mount, t target) {
+	if !w.leases || !w.mayChange(w.homeOf(t.path)) {
+		return
+	}
 	for _, d := range w.drafts {
-		if w.leases && d.mount != by && !d.mount.stalled && d.changeable && d.base == f && d.dirty && d.appends {
+		if d.mount != by && !d.mount.stalled && d.changeable && d.base == t.file && d.dirty && d.appends {
 			w.expect(w.publish(d), nil)
 		}
 	}

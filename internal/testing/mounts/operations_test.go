@@ -218,7 +218,7 @@ func (w *world) openAs(m *mount, t target, mode openMode) *descriptor {
 	w.logf(m, "open %s %q in process %d", t.path, mode.name, pid)
 	d, err := m.open(pid, t.dir, t.path, flags)
 	if !mayWrite(flags) && t.file != nil {
-		w.recallLines(m, t.file)
+		w.recallLines(m, t)
 	}
 	o, want := w.open(m, t.path, flags)
 	if w.expect(err, want); d != nil {
@@ -346,6 +346,9 @@ func (w *world) flush(m *mount, d *descriptor) {
 func (w *world) mayPublish(d *descriptor, call func() error) {
 	var err error
 	if o := d.open; !o.changeable || !o.dirty || !mayWrite(d.flags) {
+		w.expect(call(), nil)
+	} else if w.mergesToNothing(o.draft) { // the cluster would not show whether the call has published it
+		w.expect(d.handle.Fsync(), w.publish(o.draft))
 		w.expect(call(), nil)
 	} else if w.changesTree(func() { err = call() }) || err != nil {
 		w.expect(err, w.publish(o.draft))
