@@ -42,6 +42,7 @@ type job struct {
 	rounds int
 
 	stream, log, table *jobFile // write-once; appended to; changed in place
+	journal            *jobFile // write-once, and published by each fsync(2)
 
 	upload   *jobFile // through the client library
 	uploader client.Writer
@@ -51,6 +52,7 @@ type jobFile struct {
 	dir    eggs.InodeID
 	name   string
 	flags  uint32
+	node   eggs.InodeID
 	handle *vfs.Handle
 	data   []byte
 }
@@ -78,6 +80,7 @@ func (m *model) startJob() {
 	m.note("a job starts on %s", j.mount.name)
 	home, raw := m.lookUpOn(j.mount, "/"+jobTree), m.lookUpOn(j.mount, "/"+jobTree+"/raw")
 	j.stream = j.create(raw, "stream", os.O_WRONLY)
+	j.journal = j.create(raw, "journal", os.O_WRONLY)
 	j.log = j.create(home, "log", os.O_WRONLY|os.O_APPEND)
 	j.table = j.create(home, "table", os.O_RDWR)
 	j.write(j.table, 0, 2*jobWriteBytes)
@@ -88,9 +91,9 @@ func (m *model) startJob() {
 
 func (j *job) create(dir eggs.InodeID, name string, flags int) *jobFile {
 	f, fs := &jobFile{dir: dir, name: name + "-" + j.mount.name, flags: uint32(flags)}, j.mount.fs
-	var err error
-	_, f.handle, err = fs.Create(fs.Context(), writerProcess, dir, f.name, uint32(flags|os.O_CREATE), 0o644)
+	e, h, err := fs.Create(fs.Context(), writerProcess, dir, f.name, uint32(flags|os.O_CREATE), 0o644)
 	j.succeeds("create", f, err)
+	f.node, f.handle = e.ID, h
 	return f
 }
 
@@ -112,17 +115,23 @@ func (j *job) write(f *jobFile, at, n int) {
 	j.succeeds("write", f, f.handle.Write(writerProcess, j.change(f, at, n), int64(at), f.flags, false))
 }
 
-// appendToStream ends with fsync(2).
+// appendToStream ends with a checkpoint, by another program's fsync(2). The writer's own would publish the stream.
 func (j *job) appendToStream(n int) {
 	j.write(j.stream, len(j.stream.data), n)
-	j.succeeds("fsync", j.stream, j.stream.handle.Fsync())
+	fs := j.mount.fs
+	reader, err := fs.Open(fs.Context(), vfs.Caller{}, j.stream.node, uint32(os.O_RDONLY))
+	j.succeeds("open", j.stream, err)
+	defer reader.Release()
+	j.succeeds("fsync", j.stream, reader.Fsync())
 }
 
-// commit publishes a version of the table by fsync(2), and one of the log by writeback.
+// commit publishes a version of the table and of the journal by fsync(2), and one of the log by writeback.
 func (j *job) commit() {
 	j.rounds++
 	j.write(j.table, j.rounds%2*jobWriteBytes/2, jobWriteBytes)
 	j.succeeds("fsync", j.table, j.table.handle.Fsync())
+	j.write(j.journal, len(j.journal.data), jobWriteBytes/4)
+	j.succeeds("fsync", j.journal, j.journal.handle.Fsync())
 	j.write(j.log, len(j.log.data), jobWriteBytes/4)
 	j.mount.fs.Poll()
 }
@@ -158,14 +167,14 @@ func (j *job) endUpload() {
 func (j *job) end() {
 	j.note("the job ends")
 	j.endUpload()
-	for _, f := range []*jobFile{j.stream, j.log, j.table} {
+	for _, f := range []*jobFile{j.stream, j.journal, j.log, j.table} {
 		j.succeeds("close", f, f.handle.Flush(writerProcess, 0))
 		f.handle.Release()
 		j.holds(jobSucceeds, j.compare(*f))
 	}
 	j.mount.fs.Close()
 	j.must(j.mount.client.Close())
-	for _, f := range []*jobFile{j.stream, j.log, j.table, j.upload} {
+	for _, f := range []*jobFile{j.stream, j.journal, j.log, j.table, j.upload} {
 		j.must(j.client.Unlink(j.ctx, f.dir, f.name, 0))
 	}
 	j.model.job = nil
@@ -217,7 +226,7 @@ func (j *job) loseNetwork() {
 func (j *job) changeAround(backUp func()) (saved []jobFile) {
 	j.commit()
 	j.commit()
-	for _, f := range []*jobFile{j.log, j.table} {
+	for _, f := range []*jobFile{j.journal, j.log, j.table} {
 		saved = append(saved, jobFile{dir: f.dir, name: f.name, data: slices.Clone(f.data)})
 	}
 	backUp()
@@ -259,7 +268,7 @@ func (j *job) risk() error {
 // storedSpans returns the certified spans of the open files.
 func (j *job) storedSpans() map[*jobFile][]*wire.SurveySpan {
 	spans := map[*jobFile][]*wire.SurveySpan{}
-	for _, f := range []*jobFile{j.log, j.table} {
+	for _, f := range []*jobFile{j.journal, j.log, j.table} {
 		a, err := j.client.Lookup(j.ctx, f.dir, f.name)
 		j.must(err)
 		for _, s := range j.spansOf(version{id: a.Target, path: f.name}) {
