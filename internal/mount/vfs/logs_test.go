@@ -132,3 +132,16 @@ func TestOnlyRecentLogsCostCommits(t *testing.T) {
 		}
 	})
 }
+
+// TestReaderGetsLinesOfAnnouncedFile: a log that is created with O_RDWR under a delegation gets its name only when
+// another mount looks. That empty version was no log, so the reader missed the lines that had been appended before.
+func TestReaderGetsLinesOfAnnouncedFile(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		h := m.open("log", unix.O_RDWR|unix.O_APPEND)
+		if h.file.info().id != 0 {
+			t.Fatal("the name is not postponed")
+		}
+		m.append(h, "one\n")
+		m.second().opensWith("log", "one\n")
+	})
+}
