@@ -42,9 +42,9 @@
 //
 // # Files in use
 //
-// Both tests have a job (job_test.go): a mount with a write-once stream, a synced write-once file, a log and a file that
-// is changed in place, and a slow upload. They stay open across the steps of TestModel until a restore, and across each
-// incident of TestYears.
+// Both tests have a job (job_test.go): a mount with a write-once stream, a synced write-once file, a log and a file
+// that is changed in place, and a slow upload. They stay open across the steps of TestModel until a restore, and across
+// each incident of TestYears.
 //
 // # Limits
 //
