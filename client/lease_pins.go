@@ -20,6 +20,14 @@ func (p privateMethods) PinName(dir eggs.InodeID, name string, target eggs.Inode
 	})
 }
 
+func (p privateMethods) PinnedName(dir eggs.InodeID, name string) (eggs.InodeID, time.Duration) {
+	if p.c.leased == nil {
+		return 0, 0
+	}
+	target, left := cacheOf(p.c.leased.holder.Load()).PinnedName(uint64(dir), name)
+	return eggs.InodeID(target), max(left-pinMargin, 0)
+}
+
 func (p privateMethods) PinPermissions(shown private.Permissions) time.Duration {
 	isShown := func(a *Attr) bool {
 		return a.Mode == shown.Mode && a.UID == shown.UID && a.GID == shown.GID &&

@@ -14,18 +14,18 @@ import (
 	"eggsfs/internal/testing/memcluster"
 )
 
-// pinner is a mount whose kernel looks the directory "sub" up again and again.
+// pinner is a mount whose kernel looks a directory up again and again.
 type pinner struct {
 	mu                sync.Mutex
 	name, permissions time.Time // until when the kernel may use them
 }
 
-func (p *pinner) run(ctx context.Context, c *client.Client, dir, sub eggs.InodeID) {
+func (p *pinner) run(ctx context.Context, c *client.Client, dir eggs.InodeID, name string, sub eggs.InodeID) {
 	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
-		_, _ = c.Lookup(ctx, dir, "sub")
+		_, _ = c.Lookup(ctx, dir, name)
 		a, _ := c.Stat(ctx, sub)
 		p.mu.Lock()
-		if left := private.Of(c).PinName(dir, "sub", sub); left > 0 {
+		if left := private.Of(c).PinName(dir, name, sub); left > 0 {
 			p.name = time.Now().Add(left)
 		}
 		before := private.Permissions{Dir: sub, Mode: 0o755, UID: 0, GID: 0}
@@ -54,14 +54,18 @@ func TestChangesOutlastPins(t *testing.T) {
 		change              func(*client.Client, dirs) error
 		ofName, permissions bool
 	}{
-		"chmod": {change: set(client.SetAttr{Mode: new(uint32(0o700))}), permissions: true},
-		"chown": {change: set(client.SetAttr{UID: new(uint32(7))}), permissions: true},
-		"touch": {change: set(client.SetAttr{MtimeNow: true})},
+		"chmod":                       {change: set(client.SetAttr{Mode: new(uint32(0o700))}), permissions: true},
+		"chown":                       {change: set(client.SetAttr{UID: new(uint32(7))}), permissions: true},
+		"touch":                       {change: set(client.SetAttr{MtimeNow: true})},
+		"chmod and chown to the same": {change: set(client.SetAttr{Mode: new(uint32(0o755)), UID: new(uint32(0))})},
 		"rename": {ofName: true, change: func(c *client.Client, d dirs) error {
 			return c.Rename(bg, d.parent, "sub", d.parent, "new", false)
 		}},
 		"move": {ofName: true, change: func(c *client.Client, d dirs) error {
 			return c.Rename(bg, d.parent, "sub", d.elsewhere, "sub", false)
+		}},
+		"move onto a directory": {ofName: true, change: func(c *client.Client, d dirs) error {
+			return c.Rename(bg, d.parent, "sub", d.elsewhere, "empty", false)
 		}},
 		"a neighbour": {change: func(c *client.Client, d dirs) error {
 			_, err := c.Mkdir(bg, d.parent, "other", client.CreateOptions{})
@@ -79,13 +83,15 @@ func TestChangesOutlastPins(t *testing.T) {
 					changer := w.ClientWith(o)
 					d := dirs{parent: memcluster.Mkdir(t, changer, eggs.Root, "dir")}
 					d.elsewhere = memcluster.Mkdir(t, changer, eggs.Root, "elsewhere")
+					empty := memcluster.Mkdir(t, changer, d.elsewhere, "empty")
 					sub, err := changer.Mkdir(bg, d.parent, "sub", client.CreateOptions{Mode: 0o755})
 					must(t, err)
 					d.sub = sub.ID
-					var p pinner
+					var p, ofTarget pinner
 					var running sync.WaitGroup
 					ctx, stop := context.WithCancel(bg)
-					running.Go(func() { p.run(ctx, mount, d.parent, d.sub) })
+					running.Go(func() { p.run(ctx, mount, d.parent, "sub", d.sub) })
+					running.Go(func() { ofTarget.run(ctx, mount, d.elsewhere, "empty", empty) })
 					defer running.Wait()
 					defer stop()
 					time.Sleep(time.Second)

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
@@ -31,6 +33,8 @@ def use(dir, step):
         try: print(step, dir.replace(used, ""), call())
         except OSError as e: print(step, dir.replace(used, ""), e.strerror)
     os.seteuid(0)
+def swap(top, a, b):
+    for old, new in (a, "tmp"), (b, a), ("tmp", b): os.rename(top + "/" + old, top + "/" + new)
 os.setegid(2002); os.setgroups([])
 for dir in "a", "a/x", "a/y", "b", "b/x", "b/y":
     os.mkdir(changed + "/" + dir); os.chmod(changed + "/" + dir, 0o777); os.chown(changed + "/" + dir, 0, 0)
@@ -42,9 +46,8 @@ for step, line in enumerate(sys.argv[3:]):
     if op == "chmod": os.chmod(path, int(arg, 8))
     if op == "chown": os.chown(path, int(arg), -1)
     if op == "setfacl": os.setxattr(path, "system.posix_acl_access", acl(int(arg)))
-    if op == "swap":
-        for old, new in (path, changed + "/tmp"), (changed + "/" + arg, path), (changed + "/tmp", changed + "/" + arg):
-            os.rename(old, new)
+    if op == "swap-twice": swap(used, dir, arg) # the kernel keeps a timeout under the new name
+    if op.startswith("swap"): swap(changed, dir, arg)
     if op == "failover":
         print("failover", flush=True); sys.stdin.readline(); os.chmod(path, int(arg, 8))
     use(".", step + 2000); use(used + "/" + dir, step + 3000); use(used + "/" + dir[0] + "/x", step + 4000)
@@ -56,7 +59,7 @@ func randomDirChanges(rng *rand.Rand, n int) (steps []string) {
 	for i := range n {
 		dir, mode := pick("a", "b", "a/x", "a/y", "b/x"), pick("700", "711", "755", "777")
 		step := pick("chmod "+dir+" "+mode, "chown "+dir+" "+pick("0", "2002"), "setfacl "+dir+" "+pick("0", "5", "7"),
-			pick("swap a b", "swap a/x a/y", "swap a/x b/x"))
+			pick("swap ", "swap-twice ")+pick("a b", "a/x a/y", "a/x b/x"))
 		if i == n/2 {
 			step = "failover " + dir + " 700"
 		}
@@ -110,4 +113,30 @@ func (r *testMount) runDirChanges(changed, used string, steps []string, failover
 	}
 	r.ok(cmd.Wait())
 	return lines
+}
+
+// TestRenameOfRenamedDirectory: the kernel keeps a directory's timeout under the name to which it renames it. That name
+// was not pinned, so it still led to the directory after another mount had moved that away.
+func TestRenameOfRenamedDirectory(t *testing.T) {
+	needs.Mount(t)
+	if inOwnProcess(t) {
+		return
+	}
+	r := newInMemory(t, memcluster.Config{Nodes: 3, Disks: 1})
+	r.mountBoth()
+	for i, c := range []struct {
+		from  string
+		flags uint
+	}{{"tmp", 0}, {"sub/tmp", 0}, {"tmp", unix.RENAME_EXCHANGE}} {
+		mine, theirs := r.other(fmt.Sprint(i)), r.path(fmt.Sprint(i))
+		r.ok(os.MkdirAll(theirs+"/"+c.from, 0o755))
+		if c.flags != 0 {
+			r.ok(os.Mkdir(theirs+"/now", 0o755))
+		}
+		r.ok(unix.Renameat2(unix.AT_FDCWD, mine+"/"+c.from, unix.AT_FDCWD, mine+"/now", c.flags))
+		r.ok(os.Rename(theirs+"/now", theirs+"/gone"))
+		if _, err := os.Stat(mine + "/now"); !os.IsNotExist(err) {
+			t.Errorf("%+v: the old name gives %v", c, err)
+		}
+	}
 }

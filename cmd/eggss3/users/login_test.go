@@ -205,6 +205,23 @@ func TestJoinSeenLater(t *testing.T) {
 	m.fails(eggs.Unavailable, "forget-group 3000 3002 ")
 }
 
+// TestOutageAfterFirstGroup: a gateway that has seen none of the user's groups served her without them in an outage.
+func TestOutageAfterFirstGroup(t *testing.T) {
+	m := newMachine(t)
+	m.set("group", "lab:x:3000:\n")
+	m.has("[2001]")
+	slower := m.gateway
+	m.restart()
+	m.set("group", "lab:x:3000:anna\n")
+	m.has("[2001 3000]")
+
+	m.gateway = slower
+	m.set("group", "lab:x:3000:\n")
+	m.has("[2001]")
+	m.set("group", "")
+	m.fails(eggs.Unavailable, "forget-group 3000 ")
+}
+
 // TestOutageWithoutMembers: with sssd's ignore_group_members, getent shows cached groups without members during an
 // outage. That counted as the user's removal, so lists came back short.
 func TestOutageWithoutMembers(t *testing.T) {

@@ -43,6 +43,8 @@ type Methods interface {
 	// PinName returns how long a kernel may cache a name that leads to the directory target. Other clients' changes of
 	// the name wait for that. It sends no request, and returns 0 unless the name is leased.
 	PinName(dir eggs.InodeID, name string, target eggs.InodeID) time.Duration
+	// PinnedName returns the target of a name's last PinName, and how long a kernel may still cache that, or 0.
+	PinnedName(dir eggs.InodeID, name string) (target eggs.InodeID, left time.Duration)
 	// PinPermissions is PinName for the permissions of a directory.
 	PinPermissions(shown Permissions) time.Duration
 	// LeaseTrees caches small directories and those below them, up to about so many names. It may leave out any.

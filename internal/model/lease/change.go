@@ -10,13 +10,14 @@ import (
 
 // Change is a change of inodes in progress. No lease on them is granted before End.
 type Change struct {
-	t      *Table
-	holder uint64
-	ids    []uint64
-	waits  []*recall
-	client uint64 // see Unpin, also for pins
-	pins   []Pin
-	seen   uint64 // fileChanges.count before the state for the reply is read
+	t       *Table
+	holder  uint64
+	ids     []uint64
+	waits   []*recall
+	client  uint64 // see Unpin, also for pins
+	pins    []Pin
+	awaited []Pin  // of these
+	seen    uint64 // fileChanges.count before the state for the reply is read
 
 	// Answered marks a write-behind change, which the client has already acknowledged. It takes precedence over other
 	// clients' reads and changes.

@@ -54,7 +54,7 @@ import "time"
 const (
 	// Trust is how long a holder trusts its leases after it sent a request that renewed them. A longer time makes
 	// changes wait longer for a dead holder and for a new leader. A shorter one makes busy clients renew more often:
-	// about five times per second and node, since they renew when a quarter of it remains.
+	// about five times per second and node, since they renew when a quarter of it remains, and twice as often for pins.
 	Trust = 250 * time.Millisecond
 
 	// Lapse is how long the leader waits for a holder. The two clocks may drift by 10 %.

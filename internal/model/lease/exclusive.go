@@ -98,7 +98,7 @@ func (t *Table) Exclusively(id, dir uint64) bool {
 		t.reading[reader{dir, 0}] > t.reading[reader{dir, id}] || !slices.Contains(x.holders, h) {
 		return false
 	}
-	isPinned := now.Before(t.pinnedUntil(0, PinOf(dir, ""))) // write-behind must not change it
+	isPinned := now.Before(t.pinnedUntil(id, anyPinIn(dir)))
 	if isPinned || slices.ContainsFunc(x.holders, func(o *holder) bool { return o != h && !o.gone }) {
 		return false
 	}

@@ -18,20 +18,37 @@ import (
 const (
 	// MaxPins bounds the pins of one holder in a directory, which an acknowledgement carries at 8 bytes each.
 	MaxPins = 4096
+	// maxPinTime is less than Trust, since a rename onto a directory waits for two pins, one after the other.
+	maxPinTime = 200 * time.Millisecond
 	// minSweptPins is how many directories or pins are worth a sweep.
 	minSweptPins = 1024
 )
 
-// Pin identifies a name in a directory, or with the name "" the directory's permissions. A collision only costs a wait.
+// Pin identifies a name in a directory, or with the name "" the directory's permissions. Its upper half is a hash of the
+// directory, and its lower half one of the name. A collision only costs a wait.
 type Pin = uint64
 
+const nameBits = 1<<32 - 1
+
 // PinOf returns the pin of a name.
-func PinOf(dir uint64, name string) Pin { return eggs.NameHash(name) ^ dir*0x9e3779b97f4a7c15 }
+func PinOf(dir uint64, name string) Pin {
+	return dir*0x9e3779b97f4a7c15&^nameBits | eggs.NameHash(name)&nameBits
+}
+
+// anyPinIn stands for all pins in a directory. The leader records it by holder, to refuse others an exclusive lease:
+// write-behind must not change what is pinned.
+func anyPinIn(dir uint64) Pin { return PinOf(dir, "/") }
 
 // heldPins are a holder's pins in one directory. They outlast its cached entries.
 type heldPins struct {
-	until map[Pin]time.Duration
-	last  time.Duration // the latest of these times
+	all   map[Pin]heldPin
+	last  time.Duration // the latest end
+	swept time.Duration // the end of the lease at the last sweep
+}
+
+type heldPin struct {
+	until  time.Duration
+	target uint64 // of a name
 }
 
 // unleasedPin is the leader's promise for the permissions of a directory that it has not leased.
@@ -48,7 +65,19 @@ func (c *Cache[A]) PinName(dir uint64, name string, target uint64) time.Duration
 	if d == nil || d.names[name] == nil || d.names[name].Target != target {
 		return 0
 	}
-	return c.pin(dir, name, g.until)
+	return c.pin(dir, name, target, g.until)
+}
+
+// PinnedName returns what a name led to when it was last pinned, and for how long it stays pinned, or 0.
+func (c *Cache[A]) PinnedName(dir uint64, name string) (target uint64, left time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	held := c.pins[dir]
+	if held == nil {
+		return 0, 0
+	}
+	p := held.all[PinOf(dir, name)]
+	return p.target, max(p.until-c.now(), 0)
 }
 
 // PinPermissions pins those of a directory, if isShown accepts the ones that are valid. It returns for how long, or 0.
@@ -57,7 +86,7 @@ func (c *Cache[A]) PinPermissions(dir uint64, isShown func(*A) bool) time.Durati
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if d, g := c.dir(dir); d != nil && d.attr != nil && isShown(d.attr) {
-		return c.pin(dir, "", g.until)
+		return c.pin(dir, "", 0, g.until)
 	}
 	if p, ok := c.unleasedPins[dir]; ok && isShown(p.attr) {
 		return max(p.until-c.now(), 0)
@@ -66,26 +95,27 @@ func (c *Cache[A]) PinPermissions(dir uint64, isShown func(*A) bool) time.Durati
 }
 
 // pin returns the time that is left. mu is held.
-func (c *Cache[A]) pin(dir uint64, name string, until time.Duration) time.Duration {
+func (c *Cache[A]) pin(dir uint64, name string, target uint64, leased time.Duration) time.Duration {
 	now := c.now()
+	until := min(leased, now+maxPinTime)
 	if until <= now {
 		return 0
 	}
 	held := c.pins[dir]
 	if held == nil || held.last <= now {
 		c.sweepPins(now)
-		held = &heldPins{until: map[Pin]time.Duration{}}
+		held = &heldPins{all: map[Pin]heldPin{}}
 		c.pins[dir] = held
 	}
-	if len(held.until) >= MaxPins && until > held.last { // once for each renewal
-		maps.DeleteFunc(held.until, func(_ Pin, end time.Duration) bool { return end <= now })
+	if len(held.all) >= MaxPins && leased > held.swept { // once for each renewal
+		maps.DeleteFunc(held.all, func(_ Pin, p heldPin) bool { return p.until <= now })
+		held.swept = leased
 	}
-	held.last = max(held.last, until)
-	if len(held.until) >= MaxPins {
+	if len(held.all) >= MaxPins {
 		return 0
 	}
 	p := PinOf(dir, name)
-	held.until[p] = max(held.until[p], until)
+	held.all[p], held.last = heldPin{max(held.all[p].until, until), target}, max(held.last, until)
 	return until - now
 }
 
@@ -115,8 +145,8 @@ func (c *Cache[A]) Pins(inodes []uint64) (pins []Pin, left time.Duration) {
 	for _, id := range inodes {
 		if held := c.pins[id]; held != nil && held.last > now {
 			left = max(left, held.last-now)
-			for p, until := range held.until {
-				if until > now {
+			for p, x := range held.all {
+				if x.until > now {
 					pins = append(pins, p)
 				}
 			}
@@ -142,20 +172,21 @@ func (t *Table) NotePins(holder, client, number uint64, pins []Pin, left time.Du
 	}
 	inodes, now := h.pending[number].Inodes, time.Now()
 	until := now.Add(min(left, Trust) * Lapse / Trust) // as the clocks may drift
-	for _, p := range pins[:min(len(pins), MaxPins*len(inodes))] {
-		t.addPin(client, p, now, until)
+	recalled := map[Pin]uint64{}
+	for _, dir := range inodes {
+		recalled[PinOf(dir, "")&^nameBits] = dir
 	}
-	for _, dir := range inodes { // write-behind must not change what is pinned
-		if x := t.inodes[dir]; x != nil && until.After(x.sharedUntil) {
-			x.sharedUntil = until
-			t.dropLater(dir, now)
+	for _, p := range pins[:min(len(pins), MaxPins*len(inodes))] {
+		if dir, ok := recalled[p&^nameBits]; ok { // a confined key must not delay changes in other volumes
+			t.addPin(client, p, now, until)
+			t.addPin(holder, anyPinIn(dir), now, until)
 		}
 	}
 }
 
 // PinPermissions promises a client without a lease that a directory's permissions stay for Lapse. The state for the
 // reply must be read afterwards. It reports false if they are being changed.
-func (t *Table) PinPermissions(client, dir uint64) bool {
+func (t *Table) PinPermissions(holder, client, dir uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p, now := PinOf(dir, ""), time.Now()
@@ -163,6 +194,7 @@ func (t *Table) PinPermissions(client, dir uint64) bool {
 		return false
 	}
 	t.addPin(client, p, now, now.Add(Lapse))
+	t.addPin(holder, anyPinIn(dir), now, now.Add(Lapse))
 	return true
 }
 
@@ -196,16 +228,22 @@ func (t *Table) pinnedUntil(except uint64, pins ...Pin) (until time.Time) {
 func (c *Change) Unpin(client uint64, pins []Pin) {
 	c.t.mu.Lock()
 	defer c.t.mu.Unlock()
-	c.client, c.pins = client, pins
+	c.client, c.pins, c.awaited = client, pins, slices.Clone(pins)
 	for _, p := range pins {
 		c.t.unpinning[p]++
 	}
 }
 
+// KeepsPermissions spares the wait for a directory whose permissions are set to those that it has. They must be read
+// after Unpin: from then on, no others can be pinned.
+func (c *Change) KeepsPermissions(dir uint64) {
+	c.awaited = slices.DeleteFunc(c.awaited, func(p Pin) bool { return p == PinOf(dir, "") })
+}
+
 // awaitPins follows the acknowledgements. A holder that has sent none has pinned nothing beyond its lease.
 func (c *Change) awaitPins(ctx context.Context) error {
 	c.t.mu.Lock()
-	until := c.t.pinnedUntil(c.client, c.pins...)
+	until := c.t.pinnedUntil(c.client, c.awaited...)
 	c.t.mu.Unlock()
 	return sleepUntil(ctx, nil, until)
 }
@@ -218,7 +256,7 @@ func (c *Change) endUnpin(now time.Time) {
 			delete(c.t.unpinning, p)
 		}
 	}
-	until := c.t.pinnedUntil(c.client, c.pins...)
+	until := c.t.pinnedUntil(c.client, c.awaited...)
 	if !until.After(now) {
 		return
 	}

@@ -197,6 +197,9 @@ func (l *Dir) read(ctx context.Context, offset uint64, attrs bool, add func(e *c
 			}
 		}
 		if attrs && l.next >= l.known {
+			if n > 0 {
+				return nil // the kernel counts the timeouts of the earlier entries from the reply
+			}
 			l.statNext(ctx)
 		}
 		e := &l.entries[l.next]
