@@ -395,7 +395,9 @@ func (d *draft) fail() { d.path, d.dirty, d.reserves, d.failed = "", false, fals
 
 // orphanError is the result of publishing a file that another mount has removed.
 func (m *model) orphanError(d *draft) error {
-	for f := m.files[d.path]; d.synced && f != nil; f = f.overwrote {
+	// A cluster without write leases does not record which file an overwrite has replaced. Only an anchor shows that.
+	isKnown := m.leases || isHome(d.path)
+	for f := m.files[d.path]; isKnown && d.synced && f != nil; f = f.overwrote {
 		if f.overwrote == d.base {
 			return eggs.Stale
 		}
