@@ -144,16 +144,16 @@ func TestPutOverAFile(t *testing.T) {
 func TestGetOverAFile(t *testing.T) {
 	s := newAccessScene(t)
 	s.run("put -r LOCAL/. /")
-	to, group := t.TempDir(), os.Getgid()
+	to, owner, group := t.TempDir(), os.Getuid(), os.Getgid()
 	if needs.Privileged(t) {
-		group = 6
+		owner, group = 7, 6
 	}
 	require.NoError(t, unix.Setxattr(to, acl.Default, naming(7, 0o777).Encode(), 0))
 	for _, r := range replacements {
 		for _, get := range []string{"get", "get --verify", "get /640"} {
 			name := filepath.Join(to, r.source)
 			old := filepath.Join(t.TempDir(), "old")
-			require.NoError(t, errors.Join(os.WriteFile(old, nil, 0o600), os.Chmod(old, os.FileMode(r.old)), os.Chown(old, -1, group)))
+			require.NoError(t, errors.Join(os.WriteFile(old, nil, 0o600), os.Chmod(old, os.FileMode(r.old)), os.Chown(old, owner, group)))
 			if r.acl != nil {
 				require.NoError(t, unix.Setxattr(old, acl.Access, r.acl.Encode(), 0))
 			}
@@ -161,6 +161,9 @@ func TestGetOverAFile(t *testing.T) {
 			s.run(get + " /" + r.source + " " + to)
 			var st unix.Stat_t
 			require.NoError(t, unix.Stat(name, &st))
+			if int(st.Uid) != owner {
+				t.Errorf("%s: %s gives the owner %d", r.name, get, st.Uid)
+			}
 			value := make([]byte, 100)
 			n, _ := unix.Getxattr(name, acl.Access, value)
 			l, err := acl.Parse(value[:max(n, 0)])

@@ -16,7 +16,7 @@ import (
 )
 
 // Without -r and --preserve, a put or get over a regular file admits nobody new. The copy has that file's group and
-// ACL, and of its source's mode only what that file grants. In the cluster it also has that file's owner.
+// ACL, and of its source's mode only what that file grants. It also has that file's owner, locally only for root.
 
 // replacingMode returns the mode for a copy that has the group and the ACL of the file that it replaces.
 func replacingMode(source, replaced uint32) uint32 {
@@ -74,7 +74,7 @@ func CreateOver(
 	return w, err
 }
 
-// keepLocalAccess gives f the group and the ACL of the regular file at path, if there is one. It returns the part of
+// keepLocalAccess gives f the owner, group and ACL of the regular file at path, if there is one. It returns the part of
 // mode with which f admits nobody new.
 func keepLocalAccess(f *os.File, path string, mode uint32) (uint32, error) {
 	old, err := os.Lstat(path)
@@ -93,7 +93,9 @@ func keepLocalAccess(f *os.File, path string, mode uint32) (uint32, error) {
 		return 0, pathError("getxattr", path, err)
 	}
 	value = value[:max(n, 0)]
-	fd, hasGroup := int(f.Fd()), f.Chown(-1, int(old.Sys().(*syscall.Stat_t).Gid)) == nil
+	ids := old.Sys().(*syscall.Stat_t)
+	fd, hasGroup := int(f.Fd()), f.Chown(-1, int(ids.Gid)) == nil
+	_ = f.Chown(int(ids.Uid), -1) // only root can, whose copy would otherwise lock the owner out
 	l, _ := acl.Parse(value) // one that is too large is dropped below
 	if l != nil && hasGroup && unix.Fsetxattr(fd, accessACL, l.Chmod(mode).Encode(), 0) == nil {
 		return mode, nil
