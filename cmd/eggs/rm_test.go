@@ -28,6 +28,7 @@ func checkPathEndings(s commandScript, prefix string, symlinkCode int) {
 		}
 		s.run(code, "mv "+prefix+p+" "+prefix+"new")
 	}
+	s.run(cli.ExitFailure, "mv "+prefix+"dangling "+prefix+"f/.", "not a directory")
 	s.run(cli.ExitUsage, "rm -r "+prefix+"other "+prefix+"d/.", "name the directory")
 	if after := contentsOf(s.T, eggsfs.New(s.c), "home"); !maps.Equal(after, before) {
 		s.Fatalf("refused commands have changed %v to %v", before, after)
