@@ -59,9 +59,10 @@ func TestOverlayNeedsChangeableDirectory(t *testing.T) {
 	}
 	overlay := t.TempDir() + "/fuse-overlayfs"
 	newTestMount(t).sh(`cp /bin/bash ` + overlay + `; echo old >"$O/f"
-		for open in '>new' '>f' '<>f'; do
+		for open in '>f' '<>f'; do
 			if ` + overlay + ` -c "exec 3$open"; then exit 1; fi
 		done
+		` + overlay + ` -c 'echo new >new'
 		test "$(` + overlay + ` -c 'read line <f; echo $line')" = old`)
 	newChangeable(t).sh(overlay + ` -c 'echo one >f; exec 3<>f'`)
 }

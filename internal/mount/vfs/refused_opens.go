@@ -58,9 +58,9 @@ func (h *Handle) CheckOpenToWrite(ctx context.Context, isSamba func() bool) erro
 	return nil
 }
 
-// checkNoOverlay precedes every create and open for writing in a write-once directory. fuse-overlayfs caches the writes
-// of a container, so that only a close(2) would report a refused append. Refusing just those opens would make the
-// container's programs replace their files, as described at refusedOpens.
+// checkNoOverlay precedes every open of a finished write-once file for writing. fuse-overlayfs caches the writes of a
+// container, so that only a close(2) would report a refused append. Allowing O_TRUNC would make the container's
+// programs replace their files, as described at refusedOpens.
 func (fs *FS) checkNoOverlay(c Caller, at dentry) error {
 	if fs.actorOf(c).Program != "fuse-overlayfs" {
 		return nil
