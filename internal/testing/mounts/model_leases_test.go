@@ -143,14 +143,19 @@ func (w *world) syncBeforeMove(by *mount, t target) (synced bool) {
 	return synced
 }
 
-// recallLines follows a reader's open, which has the other mounts publish what they have appended to the file. A
-// synced file in a write-once directory is changeable only on its own mount, and is no log.
-func (w *world) recallLines(by *mount, t target) {
-	if !w.leases || !w.mayChange(w.homeOf(t.path)) {
+// recallLines makes a reader's open, which has the other mounts publish what they have appended to the file. They may
+// also publish what a poll would, as of `job > log`. A synced file in a write-once directory is no log.
+func (w *world) recallLines(by *mount, t target, open func()) {
+	recalled := slices.DeleteFunc(slices.Clone(w.drafts), func(d *draft) bool {
+		return d.mount == by || d.mount.stalled || !d.changeable || d.base != t.file || !d.dirty
+	})
+	if !w.leases || !w.mayChange(w.homeOf(t.path)) || len(recalled) == 0 {
+		open()
 		return
 	}
-	for _, d := range w.drafts {
-		if d.mount != by && !d.mount.stalled && d.changeable && d.base == t.file && d.dirty && d.appends {
+	changed := w.changesTree(open)
+	for _, d := range recalled {
+		if d.appends || changed {
 			w.expect(w.publish(d), nil)
 		}
 	}

@@ -35,6 +35,7 @@ type file struct {
 	home       string       // it is a link, and has nothing else: see model_links_test.go
 	linkNumber int          // of a link: later ones have a higher number
 	overwrote  *file        // the write-once file whose O_TRUNC has led to it, or nil
+	synced     []string     // of a write-once file: the contents that its writer has published after the first fsync(2)
 	renumbered bool         // a mount may show it under a number of its own, after a write conflict or for a reader
 }
 
@@ -275,6 +276,7 @@ func (o *openFile) write(off int, p string, appends bool) error {
 		return eggs.ReadOnly
 	}
 	if !o.changeable && !o.dirty {
+		o.displaced = o.displaced && !o.synced // writes to a removed file are not kept
 		o.changeable = o.synced && o.path != ""
 		o.synced = o.changeable
 	}
@@ -357,6 +359,9 @@ func (m *model) publish(d *draft) error {
 		if d.from.number == f.number || d.rebase(f.version) {
 			f.version = d.next()
 		}
+		if d.synced {
+			f.synced = append(f.synced, f.data)
+		}
 		d.merged, f.renumbered = d.merged || d.base == nil, f.renumbered || d.base == nil
 	} else {
 		if d.base != nil && !d.changeable { // if that still has a name, the draft has its node
@@ -395,9 +400,10 @@ func (d *draft) fail() { d.path, d.dirty, d.reserves, d.failed = "", false, fals
 
 // orphanError is the result of publishing a file that another mount has removed.
 func (m *model) orphanError(d *draft) error {
-	// A cluster without write leases does not record which file an overwrite has replaced. Only an anchor shows that.
-	isKnown := m.leases || isHome(d.path)
-	for f := m.files[d.path]; isKnown && d.synced && f != nil; f = f.overwrote {
+	if d.synced && !m.leases { // such a cluster does not record which file an overwrite has replaced, but anchors may
+		return optional{eggs.Stale}
+	}
+	for f := m.files[d.path]; d.synced && f != nil; f = f.overwrote {
 		if f.overwrote == d.base {
 			return eggs.Stale
 		}

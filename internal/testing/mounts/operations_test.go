@@ -216,9 +216,12 @@ func (w *world) openAs(m *mount, t target, mode openMode) *descriptor {
 	}
 	pid := w.newPID()
 	w.logf(m, "open %s %q in process %d", t.path, mode.name, pid)
-	d, err := m.open(pid, t.dir, t.path, flags)
-	if !mayWrite(flags) && t.file != nil {
-		w.recallLines(m, t)
+	var d *descriptor
+	var err error
+	if open := func() { d, err = m.open(pid, t.dir, t.path, flags) }; !mayWrite(flags) && t.file != nil {
+		w.recallLines(m, t, open)
+	} else {
+		open()
 	}
 	o, want := w.open(m, t.path, flags)
 	if w.expect(err, want); d != nil {
@@ -235,7 +238,7 @@ func (w *world) writeSome(m *mount, d *descriptor) {
 	appends := d.flags&unix.O_APPEND != 0
 	w.logf(m, "write %d: %q at %d, O_APPEND %t", d.pid, data, off, appends)
 	err := m.write(d, off, data)
-	if o := d.open; err != nil && o.changeable && o.base != nil && !w.locate(o.draft) {
+	if o := d.open; err != nil && (o.changeable || o.synced && !o.finished) && o.base != nil && !w.locate(o.draft) {
 		w.expect(err, w.orphanError(o.draft))
 	} else {
 		w.expect(err, o.write(off, data, appends))
@@ -250,6 +253,9 @@ func (w *world) read(m *mount, d *descriptor) {
 	got, size, err := m.read(d)
 	w.expect(err, nil)
 	w.refresh(d.open.draft)
+	if o := d.open; !o.changeable && !o.dirty && o.base != nil && got != o.data && slices.Contains(o.base.synced, got) {
+		o.data = got // a reader may follow a write-once file that its writer goes on syncing
+	}
 	w.require(got == d.open.data && size == int64(len(got)), "read %q of %d bytes, want %q", got, size, d.open.data)
 }
 
