@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/model/lease"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 )
@@ -121,4 +122,39 @@ func TestChangesOutlastPins(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestOnlyFirstChangeWaits: chmod -R waited for each directory of a tree that another mount kept walking.
+func TestOnlyFirstChangeWaits(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		begun := time.Now()
+		o := client.Options{Lease: true, Clock: func() time.Duration { return time.Since(begun) }}
+		mount, changer := w.ClientWith(o), w.ClientWith(o)
+		var running sync.WaitGroup
+		ctx, stop := context.WithCancel(bg)
+		defer running.Wait()
+		defer stop()
+		var dirs []eggs.InodeID
+		pinners := make([]pinner, 10)
+		for i := range pinners {
+			sub, err := changer.Mkdir(bg, eggs.Root, fmt.Sprint(i), client.CreateOptions{Mode: 0o755})
+			must(t, err)
+			dirs = append(dirs, sub.ID)
+			running.Go(func() { pinners[i].run(ctx, mount, eggs.Root, fmt.Sprint(i), sub.ID) })
+		}
+		time.Sleep(time.Second)
+		start := time.Now()
+		for _, dir := range dirs {
+			_, err := changer.SetAttr(bg, dir, client.SetAttr{Mode: new(uint32(0o700))})
+			must(t, err)
+		}
+		if took := time.Since(start); took < 100*time.Millisecond || took > 500*time.Millisecond {
+			t.Errorf("%d changes took %v, want one wait", len(dirs), took)
+		}
+		time.Sleep(lease.PinPause + time.Second)
+		if name, _ := pinners[0].cached(); !name {
+			t.Error("the mount does not pin again")
+		}
+	})
 }

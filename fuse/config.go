@@ -51,7 +51,6 @@ type Config struct {
 	FileTimeout     time.Duration // names and attributes of files and symlinks
 	NegativeTimeout time.Duration // absence of names
 	DirTimeout      time.Duration // names and attributes of directories
-	pinDirs         bool          // DirTimeout was 0
 
 	// ReadAhead is the bytes that the kernel reads ahead of a sequential reader. Only root can set it, and Mount fails
 	// if it cannot. The default is 1 MiB where that can be set, and the kernel's own elsewhere.
@@ -143,12 +142,6 @@ func (c *Config) setDefaults() {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	switch {
-	case c.DirTimeout == 0:
-		c.DirTimeout, c.pinDirs = time.Second, true
-	case c.DirTimeout < 0:
-		c.DirTimeout = 0
-	}
 	if c.MaxBackground == 0 {
 		c.MaxBackground = defaultMaxBackground
 	}
@@ -217,3 +210,6 @@ func (c *Config) staysReadOnly() bool {
 // overlapsDirectIO reports whether the kernel may send direct requests without waiting for each. A file needs its
 // writes in order, and a positionGuard inspects the thread that waits.
 func (c *Config) overlapsDirectIO() bool { return c.staysReadOnly() && !c.DirectIO }
+
+// fixedDirTimeout returns DirTimeout, and by default the timeout of what is not pinned.
+func (c *Config) fixedDirTimeout() time.Duration { return max(cmp.Or(c.DirTimeout, time.Second), 0) }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/lease"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
@@ -76,6 +77,7 @@ func TestRandomDirectoryChanges(t *testing.T) {
 	if inOwnProcess(t) {
 		return
 	}
+	lease.PinPause = 0 // or only the first change would meet a pin
 	r := newInMemory(t, memcluster.Config{Nodes: 3, Disks: 1})
 	r.mountBoth()
 	r.ok(os.Chmod(filepath.Dir(r.dir), 0o755))
@@ -122,6 +124,7 @@ func TestRenameOfRenamedDirectory(t *testing.T) {
 	if inOwnProcess(t) {
 		return
 	}
+	lease.PinPause = 0 // or only the first change would meet a pin
 	r := newInMemory(t, memcluster.Config{Nodes: 3, Disks: 1})
 	r.mountBoth()
 	for i, c := range []struct {

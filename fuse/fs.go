@@ -145,7 +145,8 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier, forNFS b
 		Limits: &f.limits, NoLinks: c.NoLinks, CrossVolumes: c.CrossVolumes, Cache: f.cache,
 		RootPath: c.RootPath, Mountpoint: c.Mountpoint, Refused: f.requests.meter.Refusals.Count,
 		Lost:        f.users.refusals.AddLoss,
-		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout, DirTimeout: c.DirTimeout, PinDirs: c.pinDirs,
+		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout,
+		DirTimeout: c.fixedDirTimeout(), PinDirs: c.DirTimeout == 0,
 		LocalLocks: c.LocalLocks, ReadOnly: f.isReadOnly, NoAtime: c.NoAtime,
 		PollInterval: c.test.pollInterval, ShutdownLimit: c.test.shutdownLimit,
 	})

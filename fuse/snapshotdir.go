@@ -256,7 +256,7 @@ func (f *fileSystem) lookupSnapshot(ctx context.Context, in *gofuse.InHeader, na
 	case !f.inSnapshot(in.NodeId):
 		dir := f.inode(in.NodeId)
 		next = &snapshotNode{key: snapshotKey{parent: in.NodeId, name: name}, id: dir, parentIno: dir.Ino()}
-		defer out.SetEntryTimeout(f.config.DirTimeout) // another client may store an entry under this name
+		defer out.SetEntryTimeout(f.config.fixedDirTimeout()) // another client may store an entry under this name
 	case n == nil:
 		err = eggs.Stale
 	case n.tree == nil && eggs.IsSnapshotName(name):

@@ -4489,6 +4489,7 @@ type KeptLease struct {
 	Group         uint32                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Generation    uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	AwaitedPins   []uint64               `protobuf:"fixed64,4,rep,packed,name=awaited_pins,json=awaitedPins,proto3" json:"awaited_pins,omitempty"` // changes have just waited for these, so their holders should stop pinning
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4542,6 +4543,13 @@ func (x *KeptLease) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *KeptLease) GetAwaitedPins() []uint64 {
+	if x != nil {
+		return x.AwaitedPins
+	}
+	return nil
 }
 
 var File_wire_node_proto protoreflect.FileDescriptor
@@ -4952,13 +4960,14 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x06groups\x18\x01 \x03(\v2\x14.eggs.wire.KeptLeaseR\x06groups\x121\n" +
 	"\n" +
 	"unanswered\x18\x02 \x03(\v2\x11.eggs.wire.RecallR\n" +
-	"unanswered\"U\n" +
+	"unanswered\"x\n" +
 	"\tKeptLease\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
-	"generationB\rZ\veggsfs/wireb\x06proto3"
+	"generation\x12!\n" +
+	"\fawaited_pins\x18\x04 \x03(\x06R\vawaitedPinsB\rZ\veggsfs/wireb\x06proto3"
 
 var (
 	file_wire_node_proto_rawDescOnce sync.Once

@@ -61,7 +61,8 @@ type Cache[A any] struct {
 
 	pins         map[uint64]*heldPins // by directory; they also outlast Close
 	unleasedPins map[uint64]unleasedPin[A]
-	keptPins     int // of both, by the last sweep
+	keptPins     int           // of both, by the last sweep
+	pinsPaused   time.Duration // until then
 
 	// Recalls and changes that occur while a request is in flight make parts of its reply stale. events counts them. As
 	// long as any request is in flight, marks records the last event for each name and inode.

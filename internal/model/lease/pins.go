@@ -20,12 +20,18 @@ const (
 	MaxPins = 4096
 	// maxPinTime is less than Trust, since a rename onto a directory waits for two pins, one after the other.
 	maxPinTime = 200 * time.Millisecond
+	// maxAwaitedPins bounds the result of AwaitedPins.
+	maxAwaitedPins = 64
 	// minSweptPins is how many directories or pins are worth a sweep.
 	minSweptPins = 1024
 )
 
-// Pin identifies a name in a directory, or with the name "" the directory's permissions. Its upper half is a hash of the
-// directory, and its lower half one of the name. A collision only costs a wait.
+// PinPause is how long a holder pins nothing after a change has waited for one of its pins. Otherwise `rm -r` would
+// wait for each directory of a tree that another mount keeps walking. Tests shorten it.
+var PinPause = 5 * time.Second
+
+// Pin identifies a name in a directory, or with the name "" the directory's permissions. Its upper half is a hash of
+// the directory, and its lower half one of the name. A collision only costs a wait.
 type Pin = uint64
 
 const nameBits = 1<<32 - 1
@@ -98,7 +104,7 @@ func (c *Cache[A]) PinPermissions(dir uint64, isShown func(*A) bool) time.Durati
 func (c *Cache[A]) pin(dir uint64, name string, target uint64, leased time.Duration) time.Duration {
 	now := c.now()
 	until := min(leased, now+maxPinTime)
-	if until <= now {
+	if until <= now || now < c.pinsPaused {
 		return 0
 	}
 	held := c.pins[dir]
@@ -154,6 +160,34 @@ func (c *Cache[A]) Pins(inodes []uint64) (pins []Pin, left time.Duration) {
 	}
 	slices.Sort(pins) // for deterministic simulations
 	return pins, left
+}
+
+// NoteAwaited takes the result of Table.AwaitedPins, and begins a PinPause if the holder has just had one of these.
+func (c *Cache[A]) NoteAwaited(pins []Pin) {
+	if len(pins) == 0 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.now()
+	isRecent := func(until time.Duration) bool { return until > 0 && until+Trust > now }
+	for _, held := range c.pins {
+		if slices.ContainsFunc(pins, func(p Pin) bool { return isRecent(held.all[p].until) }) {
+			c.pinsPaused = now + PinPause
+		}
+	}
+	for dir, p := range c.unleasedPins {
+		if isRecent(p.until) && slices.Contains(pins, PinOf(dir, "")) {
+			c.pinsPaused = now + PinPause
+		}
+	}
+}
+
+// PinsPaused reports whether a PinPause lasts.
+func (c *Cache[A]) PinsPaused() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.now() < c.pinsPaused
 }
 
 // pinned is what the leader knows of a pin.
@@ -243,9 +277,30 @@ func (c *Change) KeepsPermissions(dir uint64) {
 // awaitPins follows the acknowledgements. A holder that has sent none has pinned nothing beyond its lease.
 func (c *Change) awaitPins(ctx context.Context) error {
 	c.t.mu.Lock()
-	until := c.t.pinnedUntil(c.client, c.awaited...)
+	now, until := time.Now(), c.t.pinnedUntil(c.client, c.awaited...)
+	if until.After(now) {
+		c.t.sweepAwaited(now)
+		for _, p := range c.awaited {
+			if len(c.t.awaited) < maxAwaitedPins && c.t.pinnedUntil(c.client, p).After(now) {
+				c.t.awaited[p] = until.Add(Trust)
+			}
+		}
+	}
 	c.t.mu.Unlock()
 	return sleepUntil(ctx, nil, until)
+}
+
+// AwaitedPins returns the pins for which changes have just waited. Holders get them with each renewal.
+func (t *Table) AwaitedPins() []Pin {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sweepAwaited(time.Now())
+	return slices.Sorted(maps.Keys(t.awaited))
+}
+
+// sweepAwaited forgets old waits. mu is held.
+func (t *Table) sweepAwaited(now time.Time) {
+	maps.DeleteFunc(t.awaited, func(_ Pin, until time.Time) bool { return now.After(until) })
 }
 
 // endUnpin ends Unpin. A change that has given up waiting is repeated, and busy holders would have pinned its names

@@ -47,8 +47,9 @@ type Table struct {
 	exclusives map[uint64]struct{} // has each inode with an exclusive lease or recall, and some others
 
 	pins      map[Pin]pinned
-	keptPins  int         // by the last sweep
-	unpinning map[Pin]int // the number of changes that need a pin's end
+	keptPins  int               // by the last sweep
+	unpinning map[Pin]int       // the number of changes that need a pin's end
+	awaited   map[Pin]time.Time // see AwaitedPins
 
 	forgotten map[uint64]uint64 // the generations of forgotten holders that may have pending changes
 }
@@ -115,7 +116,7 @@ func NewTable(ready time.Time, writers []uint64, send func(holder uint64, r Reca
 		send: send, ready: ready,
 		holders: map[uint64]*holder{}, inodes: map[uint64]*inode{}, files: map[uint64]int{},
 		reading: map[reader]int{}, forgotten: map[uint64]uint64{}, exclusives: map[uint64]struct{}{},
-		pins: map[Pin]pinned{}, unpinning: map[Pin]int{},
+		pins: map[Pin]pinned{}, unpinning: map[Pin]int{}, awaited: map[Pin]time.Time{},
 	}
 	now := time.Now()
 	for _, id := range writers {
