@@ -96,7 +96,7 @@ func keepLocalAccess(f *os.File, path string, mode uint32) (uint32, error) {
 	ids := old.Sys().(*syscall.Stat_t)
 	fd, hasGroup := int(f.Fd()), f.Chown(-1, int(ids.Gid)) == nil
 	_ = f.Chown(int(ids.Uid), -1) // only root can, whose copy would otherwise lock the owner out
-	l, _ := acl.Parse(value) // one that is too large is dropped below
+	l, _ := acl.Parse(value)      // one that is too large is dropped below
 	if l != nil && hasGroup && unix.Fsetxattr(fd, accessACL, l.Chmod(mode).Encode(), 0) == nil {
 		return mode, nil
 	}
