@@ -33,14 +33,15 @@ func (r *testMount) bypasses(name string, flags int) bool {
 		}
 		r.ok(err)
 	}
-	use()
-	if flags != os.O_RDONLY { // a second descriptor finds the page in the cache, or has to ask for it
-		f, err = os.OpenFile(r.path(name), os.O_RDWR, 0)
+	second := f // it finds the page in the cache, or has to ask for it
+	if flags != os.O_RDONLY {
+		second, err = os.OpenFile(r.path(name), os.O_RDWR, 0) // now: after a synchronous write, it would drop the cache
 		r.ok(err)
-		defer f.Close()
+		defer second.Close()
 	}
+	use()
 	before := r.requestCounts()[opRead]
-	_, err = f.ReadAt(page, 0)
+	_, err = second.ReadAt(page, 0)
 	r.ok(err)
 	return r.requestCounts()[opRead] > before
 }
