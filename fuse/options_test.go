@@ -10,9 +10,7 @@ import (
 func TestSyncOption(t *testing.T) {
 	r := newTestMount(t, func(c *Config) { c.Word("sync") })
 	r.openWith("once", os.O_WRONLY, "durable")
-	if got := r.saved("once"); got != "durable" {
-		t.Errorf("the cluster has %q of a write-once file", got)
-	}
+	r.reads("once", "durable")
 	r.allowChanges(true)
 	r.openWith("changeable", os.O_WRONLY, "published")
 	r.reads("changeable", "published")

@@ -93,9 +93,7 @@ func TestSynchronousWrites(t *testing.T) {
 		r.ok(err)
 		_, err = unix.Pwritev2(int(f.Fd()), [][]byte{[]byte("durable")}, 0, x.write)
 		r.ok(err)
-		if got := r.saved(x.name); got != "durable" {
-			t.Errorf("%s: %q was saved", x.name, got)
-		}
+		r.reads(x.name, "durable")
 		r.ok(errors.Join(f.Close(), reader.Close()))
 	}
 }
@@ -135,8 +133,6 @@ func TestSynchronousWriteAfterTruncate(t *testing.T) {
 	f := r.open("f", os.O_WRONLY|os.O_SYNC)
 	r.ok(f.Truncate(0))
 	r.write(f, "durable")
-	if got := r.saved("f"); got != "durable" {
-		t.Errorf("%q was saved", got)
-	}
+	r.reads("f", "durable")
 	r.ok(f.Close())
 }
