@@ -41,12 +41,15 @@ func newOutageMount(t *testing.T) *outageMount {
 	return r
 }
 
-func (r *outageMount) stall(op string) {
+func (r *outageMount) stall(op string) { r.stallIf(op, func() bool { return true }) }
+
+func (r *outageMount) stallIf(op string, now func() bool) {
 	r.resume = sync.OnceFunc(r.block(func(c memcluster.Call) bool {
-		if c.Op == op {
+		stalls := c.Op == op && now()
+		if stalls {
 			r.stalled.Store(true)
 		}
-		return c.Op == op
+		return stalls
 	}))
 	r.Cleanup(r.resume)
 }
@@ -204,7 +207,9 @@ func TestKilledDuringChangeOfContent(t *testing.T) {
 				c.call)
 			f := r.open("f", os.O_RDWR)
 			r.shows(f, "old")
-			r.stall("Stat")
+			// If its attributes have expired, the kernel queries them first. A kill during that prevents the change.
+			isChange := func(q *request) bool { return q.holds && int(q.thread) == killed.Process.Pid }
+			r.stallIf("Stat", func() bool { return r.m.fs.requests.anyActive(isChange) })
 			r.ok(killed.Process.Signal(syscall.SIGUSR1))
 			r.eventually("the change waits", r.stalled.Load)
 			r.kill(killed, syscall.SIGKILL)
