@@ -21,7 +21,7 @@
 // Meta, at most 512 bytes, in each announcement of a node; protobuf encoding:
 //
 //	1 fixed64 cluster   2 fixed64 node    3 string address  4 string http
-//	5 string domain     6 varint roles    7 string version  8 varint leaving
+//	5 string domain     6 varint roles    7 string version  8 reserved
 //	9 varint short of space for log and state
 //	10 varint start of the process      11 varint epoch of the data directory
 //
@@ -38,14 +38,14 @@
 // A node makes the records about itself, and nobody else does. Of two records the higher version
 // counts. A node that receives a version of its own record that it did not make, as after
 // a restart, makes a higher one. The answer to a probe carries the answering node's clock and the
-// version of its record, and since protocol 10 its start and epoch, 8 bytes each, little-endian. A node
+// version of its record, and its start and epoch, 8 bytes each, little-endian. A node
 // that learns of a version in this way and gets no broadcast of it fetches it.
 //
-// Departure: a broadcast of a node that leaves. Released nodes drop it as an invalid record, and use meta field 8.
+// Departure: a broadcast of a node that leaves.
 //
 //	1 fixed64 node   7 varint start of the process
 //
-// Beacon: a packet to one member, which is not passed on. Released nodes drop it as an invalid record.
+// Beacon: a packet to one member, which is not passed on.
 //
 //	8 fixed64 sender   9 varint milliseconds since the receiver's last beacon arrived   10 varint asks for beacons
 //

@@ -69,8 +69,7 @@ type Gossip struct {
 	mu       sync.Mutex
 	members  map[eggs.NodeID]*member // this node's too
 	meta     []byte                  // what this node announces
-	leaving  bool
-	changed  chan struct{} // closed by publish
+	changed  chan struct{}           // closed by publish
 	roster   Roster
 	recorded time.Time // when this node's record was last broadcast
 	repeat   int       // how many of the next refreshes broadcast it in any case

@@ -11,8 +11,8 @@ import (
 )
 
 // departure is the broadcast that tells a member's leaving from its death. memberlist does not tell its delegates
-// which of the two it was, and its own message replaces the last announcement in every queue, so some members never
-// see the meta that says "leaving".
+// which of the two it was, and its own message replaces the last announcement in every queue, so the meta can't
+// say it either.
 type departure struct {
 	node  eggs.NodeID
 	start int64 // NodeInfo.Start of the process that leaves
@@ -41,16 +41,8 @@ func decodeDeparture(b []byte) (d departure, ok bool) {
 // Leave tells the others that this node stops, and waits until that was broadcast, at most for timeout.
 func (g *Gossip) Leave(timeout time.Duration) {
 	g.departed(departure{g.cfg.Node, g.start})
-	g.mu.Lock()
-	g.leaving = true
-	m, err := decodeMeta(g.meta)
-	if err == nil {
-		m.leaving = true // for members that do not know departures
-		g.meta = m.encode()
-	}
-	g.mu.Unlock()
-	half := max(timeout/2, time.Millisecond)
-	err = errors.Join(g.list.UpdateNode(half), g.list.Leave(half))
+	half := max(timeout/2, time.Millisecond) // the first half gives the departure a head start
+	err := errors.Join(g.list.UpdateNode(half), g.list.Leave(half))
 	if err != nil {
 		g.cfg.Logger.Info("left without an answer", "error", err)
 	}

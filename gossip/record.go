@@ -23,7 +23,6 @@ var errForm = errors.New("not of the form that this program knows")
 type meta struct {
 	cluster eggs.ClusterID
 	info    NodeInfo // without disks and clock
-	leaving bool
 }
 
 func appendUint(b []byte, n protowire.Number, v uint64) []byte {
@@ -92,7 +91,6 @@ func (m *meta) encode() []byte {
 	b = appendText(b, 5, m.info.Domain)
 	b = appendUint(b, 6, uint64(m.info.Roles))
 	b = appendText(b, 7, m.info.Version)
-	b = appendUint(b, 8, boolInt(m.leaving))
 	b = appendUint(b, 9, boolInt(m.info.Short))
 	b = appendUint(b, 10, uint64(m.info.Start))
 	b = appendUint(b, 11, uint64(m.info.Epoch))
@@ -118,8 +116,6 @@ func decodeMeta(b []byte) (meta, error) {
 			m.info.Roles = uint32(v)
 		case 7:
 			m.info.Version = string(p)
-		case 8:
-			m.leaving = v != 0
 		case 9:
 			m.info.Short = v != 0
 		case 10:

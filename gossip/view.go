@@ -20,7 +20,7 @@ type NodeInfo struct {
 	Short   bool      // of space for log and state, in its data directory
 	Low     bool      // that space is below the warning level, and no disk shares it
 	Full    bool      // a replica did not fit into its data directory lately
-	Start   int64     // identifies its process; 0 for binaries before protocol 7
+	Start   int64     // identifies its process
 	Epoch   int64     // of its data directory, see package node
 	Clock   eggs.Time // its clock when it said so
 	Disks   []DiskInfo
@@ -86,7 +86,6 @@ func (v *View) Node(id eggs.NodeID) (*NodeView, bool) {
 type member struct {
 	view     NodeView
 	contact  contact
-	leaving  bool
 	departed int64              // NodeInfo.Start in the last departure, or 0
 	version  uint64             // of the disks
 	partial  map[uint32]*record // by number: the chunks of a newer version that is not complete yet
@@ -143,7 +142,6 @@ func (g *Gossip) announced(mt meta) {
 		m.view.State, m.view.Since = Alive, g.now()
 		g.alive.Add(1)
 	}
-	m.leaving = mt.leaving
 	m.contact.overruled = false
 	if mt.info.Start == m.view.Start { // a probe may have brought a later one
 		mt.info.Epoch = max(mt.info.Epoch, m.view.Epoch)
@@ -178,7 +176,7 @@ func (g *Gossip) gone(id eggs.NodeID) {
 	if m == nil || id == g.cfg.Node {
 		return
 	}
-	left := m.leaving || m.departed != 0 && m.departed == m.view.Start
+	left := m.departed != 0 && m.departed == m.view.Start
 	m.contact.overruled = !left && m.view.State == Alive && g.overrules(&m.contact)
 	if m.contact.overruled {
 		g.poke(g.beaconsDue)

@@ -73,7 +73,7 @@ func (x RebalanceStatus_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RebalanceStatus_State.Descriptor instead.
 func (RebalanceStatus_State) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type ChangeMembers_Change int32
@@ -125,7 +125,7 @@ func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMembers_Change.Descriptor instead.
 func (ChangeMembers_Change) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{29, 0}
 }
 
 // Hello is the first frame in each direction of an rpc connection.
@@ -821,25 +821,23 @@ type NodeStatus struct {
 	FactsDelta     *FactsDelta      `protobuf:"bytes,25,opt,name=facts_delta,json=factsDelta,proto3" json:"facts_delta,omitempty"`              // see GetFacts
 	MembersOmitted bool             `protobuf:"varint,26,opt,name=members_omitted,json=membersOmitted,proto3" json:"members_omitted,omitempty"` // the live members are those of the request; members lists them only if tcp_only
 	Rebalance      *RebalanceStatus `protobuf:"bytes,30,opt,name=rebalance,proto3" json:"rebalance,omitempty"`                                  // absent while the disks are evenly full
-	// Since version 14.
-	Anchors     uint64           `protobuf:"varint,31,opt,name=anchors,proto3" json:"anchors,omitempty"`                            // in the shards that it leads: files with hard links, as in ShardStatAnswer
-	OldClients  *OldClients      `protobuf:"bytes,32,opt,name=old_clients,json=oldClients,proto3" json:"old_clients,omitempty"`     // absent if there are none
-	Volumes     *VolumeList      `protobuf:"bytes,33,opt,name=volumes,proto3" json:"volumes,omitempty"`                             // on the CDC's leader, if there are volumes: the fullest ones. Since version 15
-	Snapshots   *SnapshotSummary `protobuf:"bytes,34,opt,name=snapshots,proto3" json:"snapshots,omitempty"`                         // on the CDC's leader, if there are named snapshots or schedules. Since version 16
-	Mirrors     *MirrorSummary   `protobuf:"bytes,35,opt,name=mirrors,proto3" json:"mirrors,omitempty"`                             // on the CDC's leader, if it has something to report. Since version 17
-	Notes       []string         `protobuf:"bytes,36,rep,name=notes,proto3" json:"notes,omitempty"`                                 // warnings that do not affect the health; optional
-	DataStalled bool             `protobuf:"varint,37,opt,name=data_stalled,json=dataStalled,proto3" json:"data_stalled,omitempty"` // it is not ready since its data directory is stalled; optional
-	Warnings    []*Problem       `protobuf:"bytes,40,rep,name=warnings,proto3" json:"warnings,omitempty"`                           // they call for action, and do not affect the health; optional
-	Check       *CheckRecord     `protobuf:"bytes,41,opt,name=check,proto3" json:"check,omitempty"`                                 // the newest that it was given; optional
-	Refused     []*RefusedWrites `protobuf:"bytes,42,rep,name=refused,proto3" json:"refused,omitempty"`                             // as its clients have reported them; optional
-	Left        []*LeftOnDisk    `protobuf:"bytes,43,rep,name=left,proto3" json:"left,omitempty"`                                   // on each disk that blocks leave; optional
+	Volumes        *VolumeList      `protobuf:"bytes,33,opt,name=volumes,proto3" json:"volumes,omitempty"`                                      // on the CDC's leader, if there are volumes: the fullest ones. Since version 15
+	Snapshots      *SnapshotSummary `protobuf:"bytes,34,opt,name=snapshots,proto3" json:"snapshots,omitempty"`                                  // on the CDC's leader, if there are named snapshots or schedules. Since version 16
+	Mirrors        *MirrorSummary   `protobuf:"bytes,35,opt,name=mirrors,proto3" json:"mirrors,omitempty"`                                      // on the CDC's leader, if it has something to report. Since version 17
+	Notes          []string         `protobuf:"bytes,36,rep,name=notes,proto3" json:"notes,omitempty"`                                          // warnings that do not affect the health; optional
+	DataStalled    bool             `protobuf:"varint,37,opt,name=data_stalled,json=dataStalled,proto3" json:"data_stalled,omitempty"`          // it is not ready since its data directory is stalled; optional
+	Warnings       []*Problem       `protobuf:"bytes,40,rep,name=warnings,proto3" json:"warnings,omitempty"`                                    // they call for action, and do not affect the health; optional
+	Check          *CheckRecord     `protobuf:"bytes,41,opt,name=check,proto3" json:"check,omitempty"`                                          // the newest that it was given; optional
+	Refused        []*RefusedWrites `protobuf:"bytes,42,rep,name=refused,proto3" json:"refused,omitempty"`                                      // as its clients have reported them; optional
+	Left           []*LeftOnDisk    `protobuf:"bytes,43,rep,name=left,proto3" json:"left,omitempty"`                                            // on each disk that blocks leave; optional
 	// Of the shards that it leads: the directories that have used nine tenths of their limit stored and are no volume.
 	// Since version 29.
 	NearStored    uint32         `protobuf:"varint,44,opt,name=near_stored,json=nearStored,proto3" json:"near_stored,omitempty"`
 	FullestStored []*StoredUsage `protobuf:"bytes,45,rep,name=fullest_stored,json=fullestStored,proto3" json:"fullest_stored,omitempty"` // some of them, the fullest first
 	// Optional. When the node wants to restart for a stopped replica, by its clock; 0 unless that is imminent.
-	RetryDue      int64 `protobuf:"varint,46,opt,name=retry_due,json=retryDue,proto3" json:"retry_due,omitempty"`
-	Unready       bool  `protobuf:"varint,47,opt,name=unready,proto3" json:"unready,omitempty"` // with groups_only, for which older nodes don't set ready; optional
+	RetryDue      int64  `protobuf:"varint,46,opt,name=retry_due,json=retryDue,proto3" json:"retry_due,omitempty"`
+	Unready       bool   `protobuf:"varint,47,opt,name=unready,proto3" json:"unready,omitempty"`   // with groups_only, which does not set ready
+	Protocol      uint32 `protobuf:"varint,48,opt,name=protocol,proto3" json:"protocol,omitempty"` // as in its node.json, which is ahead of the facts during a migration. Since version 32
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1063,20 +1061,6 @@ func (x *NodeStatus) GetRebalance() *RebalanceStatus {
 	return nil
 }
 
-func (x *NodeStatus) GetAnchors() uint64 {
-	if x != nil {
-		return x.Anchors
-	}
-	return 0
-}
-
-func (x *NodeStatus) GetOldClients() *OldClients {
-	if x != nil {
-		return x.OldClients
-	}
-	return nil
-}
-
 func (x *NodeStatus) GetVolumes() *VolumeList {
 	if x != nil {
 		return x.Volumes
@@ -1166,6 +1150,13 @@ func (x *NodeStatus) GetUnready() bool {
 		return x.Unready
 	}
 	return false
+}
+
+func (x *NodeStatus) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
 }
 
 // StoredUsage is what a directory counts under its limit stored.
@@ -1687,68 +1678,6 @@ func (x *SnapshotSummary) GetError() string {
 	return ""
 }
 
-// OldClients are the clients that get their routes from a node, and are too old to write through hard links.
-type OldClients struct {
-	state        protoimpl.MessageState `protogen:"open.v1"`
-	Mounts       uint32                 `protobuf:"varint,1,opt,name=mounts,proto3" json:"mounts,omitempty"`
-	Unidentified uint32                 `protobuf:"varint,2,opt,name=unidentified,proto3" json:"unidentified,omitempty"` // clients older than version 7, which do not say whether they are mounts
-	// Some of both kinds, with address, software and process only. Keys with a role get none, as with ListClients.
-	Listed        []*ClientConnection `protobuf:"bytes,3,rep,name=listed,proto3" json:"listed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *OldClients) Reset() {
-	*x = OldClients{}
-	mi := &file_wire_node_proto_msgTypes[14]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *OldClients) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*OldClients) ProtoMessage() {}
-
-func (x *OldClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[14]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use OldClients.ProtoReflect.Descriptor instead.
-func (*OldClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{14}
-}
-
-func (x *OldClients) GetMounts() uint32 {
-	if x != nil {
-		return x.Mounts
-	}
-	return 0
-}
-
-func (x *OldClients) GetUnidentified() uint32 {
-	if x != nil {
-		return x.Unidentified
-	}
-	return 0
-}
-
-func (x *OldClients) GetListed() []*ClientConnection {
-	if x != nil {
-		return x.Listed
-	}
-	return nil
-}
-
 // RebalanceStatus is what a node does about unevenly full disks, for the shards that it leads.
 type RebalanceStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1763,7 +1692,7 @@ type RebalanceStatus struct {
 
 func (x *RebalanceStatus) Reset() {
 	*x = RebalanceStatus{}
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1775,7 +1704,7 @@ func (x *RebalanceStatus) String() string {
 func (*RebalanceStatus) ProtoMessage() {}
 
 func (x *RebalanceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1788,7 +1717,7 @@ func (x *RebalanceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceStatus.ProtoReflect.Descriptor instead.
 func (*RebalanceStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15}
+	return file_wire_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RebalanceStatus) GetState() RebalanceStatus_State {
@@ -1840,7 +1769,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1852,7 +1781,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1865,7 +1794,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{16}
+	return file_wire_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BackupStatus) GetDir() string {
@@ -1920,7 +1849,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1932,7 +1861,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1945,7 +1874,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{17}
+	return file_wire_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Minute) GetNumber() int64 {
@@ -2021,7 +1950,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2033,7 +1962,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2046,7 +1975,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{18}
+	return file_wire_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Work) GetTime() int64 {
@@ -2116,7 +2045,7 @@ type Durations struct {
 
 func (x *Durations) Reset() {
 	*x = Durations{}
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2128,7 +2057,7 @@ func (x *Durations) String() string {
 func (*Durations) ProtoMessage() {}
 
 func (x *Durations) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2141,7 +2070,7 @@ func (x *Durations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Durations.ProtoReflect.Descriptor instead.
 func (*Durations) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{19}
+	return file_wire_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Durations) GetMicroseconds() uint64 {
@@ -2176,7 +2105,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2188,7 +2117,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2201,7 +2130,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20}
+	return file_wire_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GroupStatus) GetGroup() uint32 {
@@ -2308,7 +2237,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2320,7 +2249,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2333,7 +2262,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{21}
+	return file_wire_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DiskStatus) GetId() uint64 {
@@ -2510,7 +2439,7 @@ type ScrubStatus struct {
 
 func (x *ScrubStatus) Reset() {
 	*x = ScrubStatus{}
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2451,7 @@ func (x *ScrubStatus) String() string {
 func (*ScrubStatus) ProtoMessage() {}
 
 func (x *ScrubStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2464,7 @@ func (x *ScrubStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubStatus.ProtoReflect.Descriptor instead.
 func (*ScrubStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{22}
+	return file_wire_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ScrubStatus) GetOldestNs() int64 {
@@ -2581,7 +2510,7 @@ type DiskWork struct {
 
 func (x *DiskWork) Reset() {
 	*x = DiskWork{}
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2593,7 +2522,7 @@ func (x *DiskWork) String() string {
 func (*DiskWork) ProtoMessage() {}
 
 func (x *DiskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2606,7 +2535,7 @@ func (x *DiskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWork.ProtoReflect.Descriptor instead.
 func (*DiskWork) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23}
+	return file_wire_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DiskWork) GetReads() uint64 {
@@ -2665,7 +2594,7 @@ type MemberStatus struct {
 
 func (x *MemberStatus) Reset() {
 	*x = MemberStatus{}
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2677,7 +2606,7 @@ func (x *MemberStatus) String() string {
 func (*MemberStatus) ProtoMessage() {}
 
 func (x *MemberStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2690,7 +2619,7 @@ func (x *MemberStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberStatus.ProtoReflect.Descriptor instead.
 func (*MemberStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24}
+	return file_wire_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MemberStatus) GetId() uint64 {
@@ -2749,7 +2678,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2761,7 +2690,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2774,7 +2703,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Event) GetTime() int64 {
@@ -2822,7 +2751,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2834,7 +2763,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2847,7 +2776,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Notice) GetText() string {
@@ -2871,7 +2800,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2883,7 +2812,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2896,7 +2825,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Problem) GetWhat() string {
@@ -2947,7 +2876,7 @@ type HostGroup struct {
 
 func (x *HostGroup) Reset() {
 	*x = HostGroup{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2959,7 +2888,7 @@ func (x *HostGroup) String() string {
 func (*HostGroup) ProtoMessage() {}
 
 func (x *HostGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2972,7 +2901,7 @@ func (x *HostGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroup.ProtoReflect.Descriptor instead.
 func (*HostGroup) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HostGroup) GetGroups() []uint32 {
@@ -3005,7 +2934,7 @@ type HostGroupReply struct {
 
 func (x *HostGroupReply) Reset() {
 	*x = HostGroupReply{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +2946,7 @@ func (x *HostGroupReply) String() string {
 func (*HostGroupReply) ProtoMessage() {}
 
 func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +2959,7 @@ func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroupReply.ProtoReflect.Descriptor instead.
 func (*HostGroupReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HostGroupReply) GetError() *Error {
@@ -3052,7 +2981,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3064,7 +2993,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3077,7 +3006,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ChangeMembers) GetGroup() uint32 {
@@ -3110,7 +3039,7 @@ type ChangeMembersReply struct {
 
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3122,7 +3051,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3135,7 +3064,7 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{31}
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ChangeMembersReply) GetError() *Error {
@@ -3156,7 +3085,7 @@ type AddDisk struct {
 
 func (x *AddDisk) Reset() {
 	*x = AddDisk{}
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3097,7 @@ func (x *AddDisk) String() string {
 func (*AddDisk) ProtoMessage() {}
 
 func (x *AddDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3110,7 @@ func (x *AddDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
 func (*AddDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{32}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AddDisk) GetPath() string {
@@ -3209,7 +3138,7 @@ type AddDiskReply struct {
 
 func (x *AddDiskReply) Reset() {
 	*x = AddDiskReply{}
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3221,7 +3150,7 @@ func (x *AddDiskReply) String() string {
 func (*AddDiskReply) ProtoMessage() {}
 
 func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3234,7 +3163,7 @@ func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
 func (*AddDiskReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{33}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AddDiskReply) GetError() *Error {
@@ -3280,7 +3209,7 @@ type ReplaceBlocks struct {
 
 func (x *ReplaceBlocks) Reset() {
 	*x = ReplaceBlocks{}
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3292,7 +3221,7 @@ func (x *ReplaceBlocks) String() string {
 func (*ReplaceBlocks) ProtoMessage() {}
 
 func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3305,7 +3234,7 @@ func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocks.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{34}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReplaceBlocks) GetFile() uint64 {
@@ -3389,7 +3318,7 @@ type ReplaceBlocksReply struct {
 
 func (x *ReplaceBlocksReply) Reset() {
 	*x = ReplaceBlocksReply{}
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3401,7 +3330,7 @@ func (x *ReplaceBlocksReply) String() string {
 func (*ReplaceBlocksReply) ProtoMessage() {}
 
 func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3414,7 +3343,7 @@ func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocksReply.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocksReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{35}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReplaceBlocksReply) GetError() *Error {
@@ -3449,7 +3378,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3461,7 +3390,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3474,7 +3403,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{36}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -3493,7 +3422,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3505,7 +3434,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3518,7 +3447,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{37}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -3538,7 +3467,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3550,7 +3479,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3563,7 +3492,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{38}
+	return file_wire_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -3584,7 +3513,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3596,7 +3525,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3609,7 +3538,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{39}
+	return file_wire_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -3643,7 +3572,7 @@ type ListClients struct {
 
 func (x *ListClients) Reset() {
 	*x = ListClients{}
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3655,7 +3584,7 @@ func (x *ListClients) String() string {
 func (*ListClients) ProtoMessage() {}
 
 func (x *ListClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3668,7 +3597,7 @@ func (x *ListClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
 func (*ListClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{40}
+	return file_wire_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListClients) GetLoad() bool {
@@ -3688,7 +3617,7 @@ type ListClientsReply struct {
 
 func (x *ListClientsReply) Reset() {
 	*x = ListClientsReply{}
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3700,7 +3629,7 @@ func (x *ListClientsReply) String() string {
 func (*ListClientsReply) ProtoMessage() {}
 
 func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3713,7 +3642,7 @@ func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
 func (*ListClientsReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{41}
+	return file_wire_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListClientsReply) GetConnections() []*ClientConnection {
@@ -3734,8 +3663,8 @@ type ClientConnection struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Address     string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	Software    string                 `protobuf:"bytes,2,opt,name=software,proto3" json:"software,omitempty"` // as in Hello
-	Process     *Process               `protobuf:"bytes,3,opt,name=process,proto3" json:"process,omitempty"`   // absent for clients older than version 7
-	Key         uint64                 `protobuf:"fixed64,4,opt,name=key,proto3" json:"key,omitempty"`         // id of a key with a role; 0 for the cluster key
+	Process     *Process               `protobuf:"bytes,3,opt,name=process,proto3" json:"process,omitempty"`
+	Key         uint64                 `protobuf:"fixed64,4,opt,name=key,proto3" json:"key,omitempty"` // id of a key with a role; 0 for the cluster key
 	KeyName     string                 `protobuf:"bytes,5,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"`
 	Role        string                 `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`
 	Since       int64                  `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"`
@@ -3751,7 +3680,7 @@ type ClientConnection struct {
 
 func (x *ClientConnection) Reset() {
 	*x = ClientConnection{}
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3763,7 +3692,7 @@ func (x *ClientConnection) String() string {
 func (*ClientConnection) ProtoMessage() {}
 
 func (x *ClientConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3776,7 +3705,7 @@ func (x *ClientConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
 func (*ClientConnection) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{42}
+	return file_wire_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ClientConnection) GetAddress() string {
@@ -3876,7 +3805,7 @@ type LoadReport struct {
 
 func (x *LoadReport) Reset() {
 	*x = LoadReport{}
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3888,7 +3817,7 @@ func (x *LoadReport) String() string {
 func (*LoadReport) ProtoMessage() {}
 
 func (x *LoadReport) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3901,7 +3830,7 @@ func (x *LoadReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadReport.ProtoReflect.Descriptor instead.
 func (*LoadReport) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{43}
+	return file_wire_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *LoadReport) GetIntervalNs() int64 {
@@ -3945,7 +3874,7 @@ type RefusedWrites struct {
 
 func (x *RefusedWrites) Reset() {
 	*x = RefusedWrites{}
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3957,7 +3886,7 @@ func (x *RefusedWrites) String() string {
 func (*RefusedWrites) ProtoMessage() {}
 
 func (x *RefusedWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3970,7 +3899,7 @@ func (x *RefusedWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedWrites.ProtoReflect.Descriptor instead.
 func (*RefusedWrites) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{44}
+	return file_wire_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RefusedWrites) GetDir() uint64 {
@@ -4015,7 +3944,7 @@ type LoadRow struct {
 
 func (x *LoadRow) Reset() {
 	*x = LoadRow{}
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4027,7 +3956,7 @@ func (x *LoadRow) String() string {
 func (*LoadRow) ProtoMessage() {}
 
 func (x *LoadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4040,7 +3969,7 @@ func (x *LoadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadRow.ProtoReflect.Descriptor instead.
 func (*LoadRow) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{45}
+	return file_wire_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LoadRow) GetActor() *Actor {
@@ -4093,7 +4022,7 @@ type LoadReportReply struct {
 
 func (x *LoadReportReply) Reset() {
 	*x = LoadReportReply{}
-	mi := &file_wire_node_proto_msgTypes[46]
+	mi := &file_wire_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4105,7 +4034,7 @@ func (x *LoadReportReply) String() string {
 func (*LoadReportReply) ProtoMessage() {}
 
 func (x *LoadReportReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[46]
+	mi := &file_wire_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4118,7 +4047,7 @@ func (x *LoadReportReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadReportReply.ProtoReflect.Descriptor instead.
 func (*LoadReportReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{46}
+	return file_wire_node_proto_rawDescGZIP(), []int{45}
 }
 
 type Ping struct {
@@ -4129,7 +4058,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[47]
+	mi := &file_wire_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4141,7 +4070,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[47]
+	mi := &file_wire_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4154,7 +4083,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{47}
+	return file_wire_node_proto_rawDescGZIP(), []int{46}
 }
 
 type Pong struct {
@@ -4167,7 +4096,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[48]
+	mi := &file_wire_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4179,7 +4108,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[48]
+	mi := &file_wire_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4192,7 +4121,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{48}
+	return file_wire_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -4220,7 +4149,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[49]
+	mi := &file_wire_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4232,7 +4161,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[49]
+	mi := &file_wire_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4245,7 +4174,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{49}
+	return file_wire_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -4278,7 +4207,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[50]
+	mi := &file_wire_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4290,7 +4219,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[50]
+	mi := &file_wire_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4303,7 +4232,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{50}
+	return file_wire_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -4381,7 +4310,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[51]
+	mi := &file_wire_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +4322,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[51]
+	mi := &file_wire_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4406,7 +4335,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{51}
+	return file_wire_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -4442,7 +4371,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[52]
+	mi := &file_wire_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4454,7 +4383,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[52]
+	mi := &file_wire_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4467,7 +4396,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{52}
+	return file_wire_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -4496,7 +4425,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[53]
+	mi := &file_wire_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4508,7 +4437,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[53]
+	mi := &file_wire_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4521,7 +4450,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{53}
+	return file_wire_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -4621,7 +4550,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
 	"\amembers\x18\x03 \x01(\fR\amembers\x12!\n" +
-	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\xe9\f\n" +
+	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\xbf\f\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -4653,10 +4582,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vfacts_delta\x18\x19 \x01(\v2\x15.eggs.wire.FactsDeltaR\n" +
 	"factsDelta\x12'\n" +
 	"\x0fmembers_omitted\x18\x1a \x01(\bR\x0emembersOmitted\x128\n" +
-	"\trebalance\x18\x1e \x01(\v2\x1a.eggs.wire.RebalanceStatusR\trebalance\x12\x18\n" +
-	"\aanchors\x18\x1f \x01(\x04R\aanchors\x126\n" +
-	"\vold_clients\x18  \x01(\v2\x15.eggs.wire.OldClientsR\n" +
-	"oldClients\x12/\n" +
+	"\trebalance\x18\x1e \x01(\v2\x1a.eggs.wire.RebalanceStatusR\trebalance\x12/\n" +
 	"\avolumes\x18! \x01(\v2\x15.eggs.wire.VolumeListR\avolumes\x128\n" +
 	"\tsnapshots\x18\" \x01(\v2\x1a.eggs.wire.SnapshotSummaryR\tsnapshots\x122\n" +
 	"\amirrors\x18# \x01(\v2\x18.eggs.wire.MirrorSummaryR\amirrors\x12\x14\n" +
@@ -4670,7 +4596,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"nearStored\x12=\n" +
 	"\x0efullest_stored\x18- \x03(\v2\x16.eggs.wire.StoredUsageR\rfullestStored\x12\x1b\n" +
 	"\tretry_due\x18. \x01(\x03R\bretryDue\x12\x18\n" +
-	"\aunready\x18/ \x01(\bR\aunready\"r\n" +
+	"\aunready\x18/ \x01(\bR\aunready\x12\x1a\n" +
+	"\bprotocol\x180 \x01(\rR\bprotocolJ\x04\b\x1f\x10 J\x04\b \x10!\"r\n" +
 	"\vStoredUsage\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06stored\x18\x02 \x01(\x04R\x06stored\x12\x1d\n" +
@@ -4717,12 +4644,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\bdelay_ns\x18\n" +
 	" \x01(\x03R\adelayNs\x12\x16\n" +
 	"\x06paused\x18\v \x01(\tR\x06paused\x12\x14\n" +
-	"\x05error\x18\f \x01(\tR\x05error\"}\n" +
-	"\n" +
-	"OldClients\x12\x16\n" +
-	"\x06mounts\x18\x01 \x01(\rR\x06mounts\x12\"\n" +
-	"\funidentified\x18\x02 \x01(\rR\funidentified\x123\n" +
-	"\x06listed\x18\x03 \x03(\v2\x1b.eggs.wire.ClientConnectionR\x06listed\"\xe3\x01\n" +
+	"\x05error\x18\f \x01(\tR\x05error\"\xe3\x01\n" +
 	"\x0fRebalanceStatus\x126\n" +
 	"\x05state\x18\x01 \x01(\x0e2 .eggs.wire.RebalanceStatus.StateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
@@ -4982,7 +4904,7 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_wire_node_proto_goTypes = []any{
 	(RebalanceStatus_State)(0), // 0: eggs.wire.RebalanceStatus.State
 	(ChangeMembers_Change)(0),  // 1: eggs.wire.ChangeMembers.Change
@@ -5000,129 +4922,126 @@ var file_wire_node_proto_goTypes = []any{
 	(*MirrorSummary)(nil),      // 13: eggs.wire.MirrorSummary
 	(*MirrorStatus)(nil),       // 14: eggs.wire.MirrorStatus
 	(*SnapshotSummary)(nil),    // 15: eggs.wire.SnapshotSummary
-	(*OldClients)(nil),         // 16: eggs.wire.OldClients
-	(*RebalanceStatus)(nil),    // 17: eggs.wire.RebalanceStatus
-	(*BackupStatus)(nil),       // 18: eggs.wire.BackupStatus
-	(*Minute)(nil),             // 19: eggs.wire.Minute
-	(*Work)(nil),               // 20: eggs.wire.Work
-	(*Durations)(nil),          // 21: eggs.wire.Durations
-	(*GroupStatus)(nil),        // 22: eggs.wire.GroupStatus
-	(*DiskStatus)(nil),         // 23: eggs.wire.DiskStatus
-	(*ScrubStatus)(nil),        // 24: eggs.wire.ScrubStatus
-	(*DiskWork)(nil),           // 25: eggs.wire.DiskWork
-	(*MemberStatus)(nil),       // 26: eggs.wire.MemberStatus
-	(*Event)(nil),              // 27: eggs.wire.Event
-	(*Notice)(nil),             // 28: eggs.wire.Notice
-	(*Problem)(nil),            // 29: eggs.wire.Problem
-	(*HostGroup)(nil),          // 30: eggs.wire.HostGroup
-	(*HostGroupReply)(nil),     // 31: eggs.wire.HostGroupReply
-	(*ChangeMembers)(nil),      // 32: eggs.wire.ChangeMembers
-	(*ChangeMembersReply)(nil), // 33: eggs.wire.ChangeMembersReply
-	(*AddDisk)(nil),            // 34: eggs.wire.AddDisk
-	(*AddDiskReply)(nil),       // 35: eggs.wire.AddDiskReply
-	(*ReplaceBlocks)(nil),      // 36: eggs.wire.ReplaceBlocks
-	(*ReplaceBlocksReply)(nil), // 37: eggs.wire.ReplaceBlocksReply
-	(*ChangeKey)(nil),          // 38: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 39: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 40: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 41: eggs.wire.RenewKeyReply
-	(*ListClients)(nil),        // 42: eggs.wire.ListClients
-	(*ListClientsReply)(nil),   // 43: eggs.wire.ListClientsReply
-	(*ClientConnection)(nil),   // 44: eggs.wire.ClientConnection
-	(*LoadReport)(nil),         // 45: eggs.wire.LoadReport
-	(*RefusedWrites)(nil),      // 46: eggs.wire.RefusedWrites
-	(*LoadRow)(nil),            // 47: eggs.wire.LoadRow
-	(*LoadReportReply)(nil),    // 48: eggs.wire.LoadReportReply
-	(*Ping)(nil),               // 49: eggs.wire.Ping
-	(*Pong)(nil),               // 50: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 51: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 52: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 53: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 54: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 55: eggs.wire.KeptLease
-	(*Error)(nil),              // 56: eggs.wire.Error
-	(*Process)(nil),            // 57: eggs.wire.Process
-	(*Actor)(nil),              // 58: eggs.wire.Actor
-	(*SpanPolicy)(nil),         // 59: eggs.wire.SpanPolicy
-	(*GetFacts)(nil),           // 60: eggs.wire.GetFacts
-	(*CdcStatAnswer)(nil),      // 61: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 62: eggs.wire.Facts
-	(*Safety)(nil),             // 63: eggs.wire.Safety
-	(*Lineage)(nil),            // 64: eggs.wire.Lineage
-	(*FactsDelta)(nil),         // 65: eggs.wire.FactsDelta
-	(*VolumeList)(nil),         // 66: eggs.wire.VolumeList
-	(*NamedSnapshot)(nil),      // 67: eggs.wire.NamedSnapshot
-	(*SnapshotSchedule)(nil),   // 68: eggs.wire.SnapshotSchedule
-	(*RegistrationState)(nil),  // 69: eggs.wire.RegistrationState
+	(*RebalanceStatus)(nil),    // 16: eggs.wire.RebalanceStatus
+	(*BackupStatus)(nil),       // 17: eggs.wire.BackupStatus
+	(*Minute)(nil),             // 18: eggs.wire.Minute
+	(*Work)(nil),               // 19: eggs.wire.Work
+	(*Durations)(nil),          // 20: eggs.wire.Durations
+	(*GroupStatus)(nil),        // 21: eggs.wire.GroupStatus
+	(*DiskStatus)(nil),         // 22: eggs.wire.DiskStatus
+	(*ScrubStatus)(nil),        // 23: eggs.wire.ScrubStatus
+	(*DiskWork)(nil),           // 24: eggs.wire.DiskWork
+	(*MemberStatus)(nil),       // 25: eggs.wire.MemberStatus
+	(*Event)(nil),              // 26: eggs.wire.Event
+	(*Notice)(nil),             // 27: eggs.wire.Notice
+	(*Problem)(nil),            // 28: eggs.wire.Problem
+	(*HostGroup)(nil),          // 29: eggs.wire.HostGroup
+	(*HostGroupReply)(nil),     // 30: eggs.wire.HostGroupReply
+	(*ChangeMembers)(nil),      // 31: eggs.wire.ChangeMembers
+	(*ChangeMembersReply)(nil), // 32: eggs.wire.ChangeMembersReply
+	(*AddDisk)(nil),            // 33: eggs.wire.AddDisk
+	(*AddDiskReply)(nil),       // 34: eggs.wire.AddDiskReply
+	(*ReplaceBlocks)(nil),      // 35: eggs.wire.ReplaceBlocks
+	(*ReplaceBlocksReply)(nil), // 36: eggs.wire.ReplaceBlocksReply
+	(*ChangeKey)(nil),          // 37: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 38: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 39: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 40: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 41: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 42: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 43: eggs.wire.ClientConnection
+	(*LoadReport)(nil),         // 44: eggs.wire.LoadReport
+	(*RefusedWrites)(nil),      // 45: eggs.wire.RefusedWrites
+	(*LoadRow)(nil),            // 46: eggs.wire.LoadRow
+	(*LoadReportReply)(nil),    // 47: eggs.wire.LoadReportReply
+	(*Ping)(nil),               // 48: eggs.wire.Ping
+	(*Pong)(nil),               // 49: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 50: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 51: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 52: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 53: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 54: eggs.wire.KeptLease
+	(*Error)(nil),              // 55: eggs.wire.Error
+	(*Process)(nil),            // 56: eggs.wire.Process
+	(*Actor)(nil),              // 57: eggs.wire.Actor
+	(*SpanPolicy)(nil),         // 58: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 59: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 60: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 61: eggs.wire.Facts
+	(*Safety)(nil),             // 62: eggs.wire.Safety
+	(*Lineage)(nil),            // 63: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 64: eggs.wire.FactsDelta
+	(*VolumeList)(nil),         // 65: eggs.wire.VolumeList
+	(*NamedSnapshot)(nil),      // 66: eggs.wire.NamedSnapshot
+	(*SnapshotSchedule)(nil),   // 67: eggs.wire.SnapshotSchedule
+	(*RegistrationState)(nil),  // 68: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	56, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	57, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
-	58, // 2: eggs.wire.Hello.actor:type_name -> eggs.wire.Actor
+	55, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	56, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	57, // 2: eggs.wire.Hello.actor:type_name -> eggs.wire.Actor
 	6,  // 3: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
 	7,  // 4: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	59, // 5: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	58, // 5: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
 	5,  // 6: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
-	60, // 7: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
-	22, // 8: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
-	23, // 9: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
-	27, // 10: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
-	29, // 11: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
-	26, // 12: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	61, // 13: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	62, // 14: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
-	19, // 15: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
-	20, // 16: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	63, // 17: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	64, // 18: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
-	18, // 19: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	65, // 20: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
-	17, // 21: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
-	16, // 22: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
-	66, // 23: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
-	15, // 24: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
-	13, // 25: eggs.wire.NodeStatus.mirrors:type_name -> eggs.wire.MirrorSummary
-	29, // 26: eggs.wire.NodeStatus.warnings:type_name -> eggs.wire.Problem
-	12, // 27: eggs.wire.NodeStatus.check:type_name -> eggs.wire.CheckRecord
-	46, // 28: eggs.wire.NodeStatus.refused:type_name -> eggs.wire.RefusedWrites
-	11, // 29: eggs.wire.NodeStatus.left:type_name -> eggs.wire.LeftOnDisk
-	10, // 30: eggs.wire.NodeStatus.fullest_stored:type_name -> eggs.wire.StoredUsage
-	29, // 31: eggs.wire.CheckRecord.findings:type_name -> eggs.wire.Problem
-	14, // 32: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
-	67, // 33: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
-	67, // 34: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
-	68, // 35: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
-	44, // 36: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
-	0,  // 37: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
-	21, // 38: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	21, // 39: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	21, // 40: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	25, // 41: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	24, // 42: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
-	58, // 43: eggs.wire.Event.actor:type_name -> eggs.wire.Actor
-	56, // 44: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	1,  // 45: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	56, // 46: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	56, // 47: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	23, // 48: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	56, // 49: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
-	56, // 50: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	56, // 51: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	44, // 52: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	57, // 53: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	45, // 54: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
-	47, // 55: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
-	46, // 56: eggs.wire.LoadReport.refused:type_name -> eggs.wire.RefusedWrites
-	58, // 57: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
-	69, // 58: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	52, // 59: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	55, // 60: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	52, // 61: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	62, // [62:62] is the sub-list for method output_type
-	62, // [62:62] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	59, // 7: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	21, // 8: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
+	22, // 9: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
+	26, // 10: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
+	28, // 11: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
+	25, // 12: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
+	60, // 13: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	61, // 14: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	18, // 15: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
+	19, // 16: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
+	62, // 17: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	63, // 18: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	17, // 19: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
+	64, // 20: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	16, // 21: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
+	65, // 22: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
+	15, // 23: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
+	13, // 24: eggs.wire.NodeStatus.mirrors:type_name -> eggs.wire.MirrorSummary
+	28, // 25: eggs.wire.NodeStatus.warnings:type_name -> eggs.wire.Problem
+	12, // 26: eggs.wire.NodeStatus.check:type_name -> eggs.wire.CheckRecord
+	45, // 27: eggs.wire.NodeStatus.refused:type_name -> eggs.wire.RefusedWrites
+	11, // 28: eggs.wire.NodeStatus.left:type_name -> eggs.wire.LeftOnDisk
+	10, // 29: eggs.wire.NodeStatus.fullest_stored:type_name -> eggs.wire.StoredUsage
+	28, // 30: eggs.wire.CheckRecord.findings:type_name -> eggs.wire.Problem
+	14, // 31: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
+	66, // 32: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
+	66, // 33: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
+	67, // 34: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
+	0,  // 35: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
+	20, // 36: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	20, // 37: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	20, // 38: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	24, // 39: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	23, // 40: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
+	57, // 41: eggs.wire.Event.actor:type_name -> eggs.wire.Actor
+	55, // 42: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	1,  // 43: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	55, // 44: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	55, // 45: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	22, // 46: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	55, // 47: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	55, // 48: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	55, // 49: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	43, // 50: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	56, // 51: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	44, // 52: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
+	46, // 53: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
+	45, // 54: eggs.wire.LoadReport.refused:type_name -> eggs.wire.RefusedWrites
+	57, // 55: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
+	68, // 56: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	51, // 57: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	54, // 58: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	51, // 59: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -5140,7 +5059,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   54,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -458,7 +458,6 @@ type Lease struct {
 	Attrs         []*Attr                `protobuf:"bytes,3,rep,name=attrs,proto3" json:"attrs,omitempty"`
 	Dir           uint64                 `protobuf:"fixed64,4,opt,name=dir,proto3" json:"dir,omitempty"`            // the directory of the entries below
 	Entries       []*Entry               `protobuf:"bytes,5,rep,name=entries,proto3" json:"entries,omitempty"`      // an entry without a target means that the name is free
-	Maker         bool                   `protobuf:"varint,6,opt,name=maker,proto3" json:"maker,omitempty"`         // no longer set; it let clients up to 2cd27ce reserve names without asking
 	Exclusive     bool                   `protobuf:"varint,7,opt,name=exclusive,proto3" json:"exclusive,omitempty"` // the holder is recalled before anyone else can read the directory
 	Behind        bool                   `protobuf:"varint,8,opt,name=behind,proto3" json:"behind,omitempty"`       // exclusive, and the holder may acknowledge changes before it sends them (write-behind)
 	unknownFields protoimpl.UnknownFields
@@ -528,13 +527,6 @@ func (x *Lease) GetEntries() []*Entry {
 		return x.Entries
 	}
 	return nil
-}
-
-func (x *Lease) GetMaker() bool {
-	if x != nil {
-		return x.Maker
-	}
-	return false
 }
 
 func (x *Lease) GetExclusive() bool {
@@ -3686,8 +3678,8 @@ type LinkFile struct {
 	Dir      uint64                 `protobuf:"fixed64,3,opt,name=dir,proto3" json:"dir,omitempty"`
 	Name     string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	IfAbsent bool                   `protobuf:"varint,5,opt,name=if_absent,json=ifAbsent,proto3" json:"if_absent,omitempty"` // Exist if there is a current edge, or someone else's reservation
-	// With if_absent: Exist also if the name was used after this group time. Clients up to 2cd27ce send it for a name
-	// that they reserved without asking: see Lease.maker. Since version 4.
+	// With if_absent: Exist also if the name was used after this group time. Only the entries of clients up to
+	// 2cd27ce have it. Since version 4.
 	FreeSince int64  `protobuf:"varint,6,opt,name=free_since,json=freeSince,proto3" json:"free_since,omitempty"`
 	Replaces  uint64 `protobuf:"fixed64,7,opt,name=replaces,proto3" json:"replaces,omitempty"` // the file that must have the name: Conflict otherwise; 0: any. Since version 4, as ctime.
 	Ctime     int64  `protobuf:"varint,8,opt,name=ctime,proto3" json:"ctime,omitempty"`        // as already reported by stat(2); capped at the group time; 0: the group time
@@ -15440,7 +15432,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rmore_to_prune\x18\a \x01(\bR\vmoreToPrune\x120\n" +
 	"\tunflushed\x18\b \x03(\v2\x12.eggs.wire.ProcessR\tunflushed\x12.\n" +
 	"\n" +
-	"new_places\x18\t \x03(\v2\x0f.eggs.wire.LinkR\tnewPlaces\"\xec\x01\n" +
+	"new_places\x18\t \x03(\v2\x0f.eggs.wire.LinkR\tnewPlaces\"\xdc\x01\n" +
 	"\x05Lease\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x1e\n" +
 	"\n" +
@@ -15448,10 +15440,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"generation\x12%\n" +
 	"\x05attrs\x18\x03 \x03(\v2\x0f.eggs.wire.AttrR\x05attrs\x12\x10\n" +
 	"\x03dir\x18\x04 \x01(\x06R\x03dir\x12*\n" +
-	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
-	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
+	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xd1'\n" +
+	"\x06behind\x18\b \x01(\bR\x06behindJ\x04\b\x06\x10\a\"\xd1'\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +

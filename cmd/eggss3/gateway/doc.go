@@ -12,7 +12,7 @@
 //	TOP/.eggss3/buckets/ID               the settings of the bucket whose directory has this inode
 //	TOP/.eggss3/buckets/ID.lifecycle     its lifecycle configuration, as XML
 //	TOP/.eggss3/buckets/ID.lock          its object lock configuration, as JSON
-//	TOP/.eggss3/buckets/ID.of-users      empty; the directory is a home or a team's: see compat.go
+//	TOP/.eggss3/buckets/ID.of-users      empty; the directory is a home or a team's: see service_accounts.go
 //	TOP/.eggss3/buckets/ID.user-left     empty; the owner had a user, and was removed: see person.go
 //	TOP/.eggss3/users/ACCESSKEY          an account: see package users
 //	TOP/.eggss3/users/.groups-UID-LOGIN  the groups that a user had at the last lookup
@@ -24,7 +24,7 @@
 //
 // A request of an account that has a user has a Person, and can do to a file only what that user can on a mount.
 // Gateway.permit decides that for the present (access.go), and package past for old versions. Lists omit the rest
-// (list_visible.go). Other requests ignore permissions, apart from the rules in compat.go. A person's copy within
+// (list_visible.go). Other requests ignore permissions, apart from the rules in service_accounts.go. A person's copy within
 // a bucket may be half of a rename, so it stays as closed as its source: see copy_access.go and copy_folders.go.
 //
 // # Attributes of objects

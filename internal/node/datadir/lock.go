@@ -51,6 +51,31 @@ func ownerOf(info os.FileInfo) uint32 { return info.Sys().(*syscall.Stat_t).Uid 
 
 // Lock locks the data directory for this process. If another process has it, the error names that.
 func Lock(data string) (*os.File, error) {
+	f, err := lockUnsigned(data)
+	if err != nil {
+		return nil, err
+	}
+	if err := signLock(f); err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+// signLock writes the id of this process into the lock file.
+func signLock(f *os.File) error {
+	err := f.Truncate(0)
+	if err == nil {
+		_, err = f.WriteAt(fmt.Appendf(nil, "%d", os.Getpid()), 0)
+	}
+	if err != nil {
+		return &eggs.Error{Op: "node.Lock", Name: filepath.Dir(f.Name()), Kind: eggs.IO, Err: err}
+	}
+	return nil
+}
+
+// lockUnsigned is Lock without signLock. It changes no file of a data directory that has been used before.
+func lockUnsigned(data string) (*os.File, error) {
 	fail := func(kind eggs.Kind, err error) error {
 		return &eggs.Error{Op: "node.Lock", Name: data, Kind: kind, Err: err}
 	}
@@ -70,14 +95,6 @@ func Lock(data string) (*os.File, error) {
 		f.Close()
 		return nil, fail(eggs.InUse,
 			fmt.Errorf("another eggsnode (pid %s) uses this data directory", pid[:n]))
-	}
-	err = f.Truncate(0)
-	if err == nil {
-		_, err = f.WriteAt(fmt.Appendf(nil, "%d", os.Getpid()), 0)
-	}
-	if err != nil {
-		f.Close()
-		return nil, fail(eggs.IO, err)
 	}
 	return f, nil
 }

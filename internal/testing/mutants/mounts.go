@@ -48,7 +48,7 @@ var Mounts = []patch.Patch{
 	lostAppend,
 	{
 		Name: "conflict-merges-overwrite", // two copies to one name are mixed
-		Cuts: patch.Replace("internal/mount/vfs/compat.go", "case !f.changes.BeganEmpty():",
+		Cuts: patch.Replace("internal/mount/vfs/leaseless_merge.go", "case !f.changes.BeganEmpty():",
 			"case OFF || !f.changes.BeganEmpty():"),
 	},
 	stalePages,

@@ -25,6 +25,10 @@ given the nodes, disks and blocks that are missing already:
 It warns if too few disks of a storage class would be left: writes then fail in directories
 whose policy names that class. A warning does not change the exit code.
 
+While a node of release 0.9 is left, it also refuses if programs of 0.8 or earlier are connected,
+and names them: an upgraded node turns them away, and such a mount then loses its open files.
+That check needs the cluster key.
+
 It can't tell while another node is about to restart for a replica that a bug has stopped.
 
 It changes and reserves nothing, so ask again before each node of a rolling restart. One node of
