@@ -86,7 +86,7 @@ func configureRig(t testing.TB, disks int, change []func(*Config)) *rig {
 	}
 	r.config.Auth = r.keys
 	if inSegments {
-		r.config.Segments = func() bool { return true }
+		r.config.Segments = true
 	}
 	for _, f := range change {
 		f(&r.config)
@@ -95,7 +95,7 @@ func configureRig(t testing.TB, disks int, change []func(*Config)) *rig {
 }
 
 // inFiles gives every block a file, in both passes.
-func inFiles(c *Config) { c.Segments = nil }
+func inFiles(c *Config) { c.Segments = false }
 
 // byLayout returns the value for this pass.
 func byLayout[T any](segments, files T) T {

@@ -49,7 +49,7 @@ func contentOf(id eggs.BlockID) []byte { return pattern(id, int(1+id>>8%3)*pageS
 // openTiny opens a server with limits that a few blocks reach. It is closed by the caller.
 func openTiny(t *testing.T, path string, fault func(op, name string) error) *history {
 	h := &history{rig: &rig{t: t, keys: testKey().Blocks()}, promises: map[eggs.BlockID]promise{}}
-	h.config = Config{Auth: h.keys, ProbeInterval: 1 << 60, Segments: func() bool { return inSegments }}
+	h.config = Config{Auth: h.keys, ProbeInterval: 1 << 60, Segments: inSegments}
 	h.config.Disks = []DiskConfig{{
 		Path: path, fault: fault, limits: segment.Options{SegmentBytes: 24 * pageSize, MemEntries: 4},
 	}}

@@ -40,7 +40,7 @@ func (p *peer) patterns(d eggs.DiskID, n, size int) *joined {
 	return j
 }
 
-func withSegments(c *Config) { c.Segments = func() bool { return true } }
+func withSegments(c *Config) { c.Segments = true }
 
 // TestPutBlocks: each buffer of blocks takes one sync, and all blocks are there after a restart.
 func TestPutBlocks(t *testing.T) {

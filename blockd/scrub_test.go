@@ -88,7 +88,7 @@ func TestScrubOfDyingDisk(t *testing.T) {
 func TestStartListsChangedDirectories(t *testing.T) {
 	var listed atomic.Int32
 	r := newRig(t, 1, inFiles, func(c *Config) {
-		c.Scrub = ScrubConfig{Enabled: func() bool { return true }, Start: make(chan struct{})} // it never scrubs
+		c.Scrub = ScrubConfig{Enabled: true, Start: make(chan struct{})} // it never scrubs
 		c.Disks[0].countsFrom = 1
 		c.Disks[0].fault = func(op, name string) error {
 			if op == "open" && strings.HasPrefix(name, blocksName+"/") && len(name) == len(dirOf(0)) {

@@ -11,7 +11,7 @@ import (
 // A transfer buffer holds any record.
 const _ = uint(transferBytes - segment.MaxRecord)
 
-// openSegments opens the store of small blocks. It does so in every cluster version: the disk may have moved.
+// openSegments opens the store of small blocks.
 func (s *service) openSegments(c Config, cache *segment.Cache) (err error) {
 	o := s.config.limits
 	o.Cache, o.Reserve, o.Failed = cache, c.Reserve, s.setReadOnly
@@ -22,7 +22,7 @@ func (s *service) openSegments(c Config, cache *segment.Cache) (err error) {
 
 // usesSegments reports whether a new block goes into a segment.
 func (c *conn) usesSegments(s *service, size uint32) (bool, error) {
-	if allowed := c.server.config.Segments; size > segment.MaxBlock || allowed == nil || !allowed() {
+	if size > segment.MaxBlock || !c.server.config.Segments {
 		return false, nil
 	}
 	return s.segments.Accepts()

@@ -38,14 +38,13 @@ func (r *rig) idle() {
 	}
 }
 
-// TestDiskOfFormat1: a disk keeps format 1 until the cluster allows segments and it gets a small block. Its block files
+// TestDiskOfFormat1: a disk keeps format 1 until it gets a small block. Its block files
 // are then read, listed and erased beside the records, also where a block has both.
 func TestDiskOfFormat1(t *testing.T) {
 	if !inSegments {
 		return
 	}
-	var allowed atomic.Bool
-	r := newRig(t, 1, func(c *Config) { c.Segments = allowed.Load })
+	r := newRig(t, 1, inFiles)
 	p, d := r.dial(), r.disk(0).id
 	sizes := map[eggs.BlockID]int{}
 	put := func(n uint64, size int) {
@@ -56,7 +55,9 @@ func TestDiskOfFormat1(t *testing.T) {
 	for n := uint64(2); n < 20; n += 2 {
 		put(n, 2*pageSize)
 	}
-	allowed.Store(true)
+	r.config.Segments = true
+	r.restart()
+	p = r.dial()
 	put(20, segment.MaxBlock+pageSize)
 	if names, _ := os.ReadDir(r.config.Disks[0].Path); r.hasFormat2() || len(names) != 4 {
 		t.Fatal("something new was written:", names)
@@ -69,7 +70,6 @@ func TestDiskOfFormat1(t *testing.T) {
 	if !r.hasFormat2() || len(r.segmentFiles()) != 1 {
 		t.Fatal("format 1, or segments", r.segmentFiles())
 	}
-	allowed.Store(false) // as in a cluster that is not upgraded
 	r.restart()
 	p = r.secure()
 	for _, limit := range []uint32{1, 2, 5, 21, 0} {

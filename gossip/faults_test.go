@@ -129,7 +129,7 @@ func TestJoinNobody(t *testing.T) {
 // Messages is read back as it was, in whatever pieces, and old programs'
 // and new ones' fields are told apart.
 func TestRecords(t *testing.T) {
-	m := meta{cluster: 5, leaving: true, info: NodeInfo{
+	m := meta{cluster: 5, info: NodeInfo{
 		ID: 6, Addr: "a:1", HTTP: "h", Domain: "d", Roles: 7, Version: "v", Short: true, Full: true,
 	}}
 	got, err := decodeMeta(appendText(m.encode(), 99, "from the future"))

@@ -59,7 +59,6 @@ func idleRate(t *testing.T, members, disks int) (rate int) {
 		b.join(a)
 		for _, p := range []*peer{a, b} {
 			p.makeUp(members-2, disks, b.addr)
-			p.g.SetRoster(Roster{Current: true})
 			p.setDisks(largeDisks(p.id, disks)...)
 		}
 		// untilRecord returns the number of reports until a broadcasts its record.
@@ -118,7 +117,6 @@ func TestLargeClusterLearnsWhatMatters(t *testing.T) {
 		a, b := start(t, c, 1, 0), start(t, c, 2, 0)
 		b.join(a)
 		a.makeUp(1000, 4, b.addr)
-		a.g.SetRoster(Roster{Current: true})
 		for _, d := range []DiskInfo{
 			{Free: 5000, Writable: true},
 			{Free: 4000, Writable: true},
@@ -180,12 +178,15 @@ func TestUnheardReturnIsNoticed(t *testing.T) {
 		bubble.Run(t, func(t *testing.T) {
 			c := newCluster(t)
 			a, b := start(t, c, 1, 0), start(t, c, 2, 0)
-			was := meta{info: NodeInfo{ID: 2, Addr: b.addr}, leaving: left}
+			was := meta{info: NodeInfo{ID: 2, Addr: b.addr, Start: 1}}
 			if !left {
 				was.info.Addr = "127.0.0.1:1"
 			}
 			a.g.mu.Lock()
 			a.g.announced(was)
+			if left {
+				a.g.members[2].departed = was.info.Start
+			}
 			a.g.gone(2)
 			a.g.mu.Unlock()
 			a.g.SetRoster(Roster{Members: map[eggs.NodeID]string{2: b.addr}, Decides: true})

@@ -64,7 +64,6 @@ func TestRoles(t *testing.T) {
 	n := startNode(t, Config{BlockServices: 3, BlockTLS: "on"})
 	// A new shard's leader writes its first entry in the background, possibly after the node is ready.
 	wait.Until(t, "shard 0 has its first entry", func() bool { return n.replicas.Group(0).Hash() != 0 })
-	wait.Until(t, "the host name is recorded", func() bool { return !n.lacksHostName(n.replicas.cdcState.Facts()) })
 	for _, role := range []auth.Role{auth.Reader, auth.Client} {
 		k, _ := keyFor(t, n, role, "asks-as-"+role.String())
 		entry, sum := n.replicas.Group(0).HashAt()

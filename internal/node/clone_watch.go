@@ -117,8 +117,7 @@ func (c *cloneDetector) probe(ctx context.Context, addr string) bool {
 	return true
 }
 
-// meet reports whether a peer is another process with this node's id, and ends this one if it started later. A
-// released binary has no start and can't be made to end, so it counts as the earlier one.
+// meet reports whether a peer is another process with this node's id, and ends this one if it started later.
 func (c *cloneDetector) meet(peer *wire.Hello, where string) bool {
 	if peer.Node != uint64(c.id) || peer.Start == c.start {
 		return false

@@ -50,32 +50,6 @@ func checkRoutesAndFacts(x, other *tenant) {
 	}
 }
 
-// checkOldHellos: the fallbacks for old mounts send requests with the node's own key. A confined key that claims to be
-// such a mount must not get foreign inodes from them.
-func checkOldHellos(x, other *tenant) {
-	reply, err := other.send(other.create("file"))
-	require.NoError(x, err)
-	file := eggs.InodeID(reply.Results[0].GetConstructed().GetId())
-	_, err = x.n.client.Link(x.Context(), other.dir, "file", other.dir, "link")
-	require.NoError(x, err)
-	for _, version := range []uint32{wire.ChangeableVersion, wire.LinksVersion - 1} {
-		hello := wire.NewHello(0, 0, "test")
-		hello.MinVersion, hello.MaxVersion, hello.Process = version, version, &wire.Process{MountPoint: []byte("/m")}
-		old := *x
-		old.conn = dialWith(x.T, x.n, x.key, hello)
-		if !old.exists(x.dir) || old.exists(file) || old.exists(other.dir) {
-			x.Errorf("protocol %d: Stat does not show exactly the own volume", version)
-		}
-		answer, err := call(&old, wire.MethodShardQuery, &wire.ShardQuery{
-			Shard: uint32(other.dir.Shard()), Holder: 43,
-			Query: &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{Dir: uint64(other.dir), Name: "link"}},
-		}, &wire.ShardAnswer{})
-		if !errors.Is(err, eggs.NotExist) || answer.Answer != nil {
-			x.Errorf("protocol %d: the lookup of a foreign link returned %v: %v", version, answer, err)
-		}
-	}
-}
-
 // checkRecallStreams: a confined key can learn the id of an unconfined client from its locks. By watching that id it
 // took over the client's stream, and received the recalls of its registrations in other volumes.
 func checkRecallStreams(x, other *tenant) {

@@ -32,7 +32,7 @@ func TestMissingDiskKeepsItsDrive(t *testing.T) {
 	usedDataDir(t, cfg)
 	require.NoError(t, errors.Join(os.Rename(dir+"/a", dir+"/away"), os.Mkdir(dir+"/a", 0o755)))
 	n := withDisks(t, cfg)
-	facts := &wire.Facts{Protocol: wire.DriveVersion, Disks: []*wire.DiskFact{
+	facts := &wire.Facts{Disks: []*wire.DiskFact{
 		{Id: n.blocks.Disks()[0].Id, Node: uint64(n.id), Path: dir + "/a", Drive: "sdc"},
 	}}
 	look := func(drive string) (*wire.DiskStatus, *wire.PutDisk) {
@@ -52,11 +52,6 @@ func TestMissingDiskKeepsItsDrive(t *testing.T) {
 	facts.Disks[0] = put.Disk
 	if d, put := look("successor"); d.Drive != "sdd" || put != nil {
 		t.Errorf("after the drive has left sysfs: %v, recording %v", d, put)
-	}
-	facts = &wire.Facts{Protocol: wire.DriveVersion - 1}
-	_, put = look("sdd")
-	if !lacksDiskLabels(&wire.Facts{Disks: []*wire.DiskFact{put.Disk}}, n.id) {
-		t.Errorf("an older cluster gets %v", put)
 	}
 }
 

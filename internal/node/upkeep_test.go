@@ -14,12 +14,11 @@ import (
 	"eggsfs/wire"
 )
 
-// TestLeaderDoesUpkeep: only a shard's leader can repair, scrub, collect and report usage. A leader without the role
+// TestLeaderDoesUpkeep: only a shard's leader can repair, collect and report usage. A leader without the role
 // upkeep did none of it, and nothing said so.
 func TestLeaderDoesUpkeep(t *testing.T) {
 	needs.Time(t)
 	n := startNode(t, Config{Roles: RoleMeta, GCInterval: 100 * time.Millisecond})
-	wait.Until(t, "the verifier runs", func() bool { return n.repair.verifier.Load() != nil })
 	dir, err := n.client.Mkdir(t.Context(), eggs.Root, "d", client.CreateOptions{Mode: 0o755})
 	require.NoError(t, err)
 	_, err = n.client.Mkdir(t.Context(), dir.ID, "e", client.CreateOptions{Mode: 0o755})

@@ -177,7 +177,6 @@ func TestVolumes(t *testing.T) {
 	t.Run("confinement", func(t *testing.T) {
 		x, other := newTenant(t, n, "curious", nil), newTenant(t, n, "secret", nil)
 		checkRoutesAndFacts(x, other)
-		checkOldHellos(x, other)
 		checkRecallStreams(x, other)
 		askForbiddenBlocks(t, n, x.key)
 		checkListKeys(x, other)

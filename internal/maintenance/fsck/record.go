@@ -134,7 +134,6 @@ func setFinding(r *wire.CheckRecord, p *wire.Problem) {
 }
 
 // updateRecord changes the newest record, and gives it to all nodes that answer. One copy suffices for the status.
-// It is no error if all nodes are too old to store it.
 func updateRecord(ctx context.Context, c *client.Client, change func(*wire.CheckRecord) bool) (stored bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
@@ -155,7 +154,7 @@ func updateRecord(ctx context.Context, c *client.Client, change func(*wire.Check
 			node := eggs.NodeID(n.Id)
 			_, err := c.CallNode(ctx, node, wire.MethodRecordCheck, r, func() wire.Message { return &wire.Empty{} })
 			accepted[i] = err == nil
-			if err == nil || eggs.KindOf(err) == eggs.Unsupported {
+			if err == nil {
 				return nil
 			}
 			return fmt.Errorf("storing the record of fsck on node %s: %w", node, err)

@@ -6,12 +6,9 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/maintenance/clusterfacts"
-	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
-	"eggsfs/wire"
 )
 
 func (l linked) keep(dir eggs.InodeID, d time.Duration) {
@@ -126,19 +123,5 @@ func TestThinningKeepsFormerPolicy(t *testing.T) {
 			time.Sleep(eggs.ThinAfter + time.Minute)
 			l.retains(2)
 		}
-	})
-}
-
-// TestFormerPolicyWithOldFacts: a collector that had not learned of protocol 18 applied the policy of an anchor's
-// directory without its former ones.
-func TestFormerPolicyWithOldFacts(t *testing.T) {
-	withLinked(t, 0, func(l linked) {
-		l.keep(l.anchor, time.Hour)
-		require.NoError(l, l.c.Unlink(bg, l.b, "y", 0))
-		facts, err := clusterfacts.Fetch(bg, l.c)
-		require.NoError(l, err)
-		facts.Protocol = wire.LinkPlacesVersion - 1
-		collectAll(l, gc.NewCollector(gc.Config{Client: l.c, Facts: func() *wire.Facts { return facts }}))
-		l.retains(1)
 	})
 }

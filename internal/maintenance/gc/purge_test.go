@@ -3,7 +3,6 @@ package gc_test
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
-	"eggsfs/wire"
 )
 
 // TestCollectNow: a full disk must have free space again at once after "rm -r", though the policy keeps what was
@@ -61,20 +59,6 @@ func TestCollectNow(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// TestCollectNowReportsWhatIsLeft: a file whose blocks could not be erased was forgotten by the next round, so that
-// 'eggs gc --now' succeeded without having freed it. Later protocols defer the erase.
-func TestCollectNowReportsWhatIsLeft(t *testing.T) {
-	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Protocol: wire.AbsentDiskVersion - 1}, memcluster.Policy(time.Hour, 1))
-	spans, _, err := c.BlockSpans(bg, memcluster.Put(t, c, eggs.Root, "f", 20_000), 0)
-	require.NoError(t, errors.Join(err, c.Unlink(bg, eggs.Root, "f", 0)))
-	disk := w.Disk(eggs.DiskID(spans[0].Blocks[0].Disk))
-	disk.Fail(eggs.E("", eggs.BadDisk, "read-only file system"))
-	r, err := newCollector(c).CollectNow(bg, eggs.Root, "f")
-	if r.Left != 1 || !errors.Is(err, eggs.Unavailable) || !strings.Contains(err.Error(), disk.ID.String()) {
-		t.Errorf("%+v, %v", r, err)
 	}
 }
 

@@ -112,7 +112,7 @@ func (s *sweep) eachListed(
 		if dirs.GetEnd() || len(dirs.GetIds()) == 0 {
 			return nil
 		}
-		list.After = cmp.Or(dirs.GetNext(), dirs.Ids[len(dirs.Ids)-1]) // a node of version 1 knows no other order
+		list.After = cmp.Or(dirs.GetNext(), dirs.Ids[len(dirs.Ids)-1])
 	}
 }
 

@@ -168,32 +168,23 @@ func TestStoppedGroups(t *testing.T) {
 	}
 }
 
-// A node that was rolled back beside a stopped group stays unready, and never finishes the check of its disks. For
-// either reason, ok-to-stop kept refusing the next node.
-func TestRollbackBesideStoppedGroup(t *testing.T) {
+// A node that has not learnt of a stopped group stays unready, and ok-to-stop kept refusing the next node.
+func TestUnreadyBesideStoppedGroup(t *testing.T) {
 	for _, x := range []struct {
-		name            string
-		change          func(v *View, old *wire.NodeStatus)
-		votes, isWaited bool
+		name   string
+		change func(v *View, unready *wire.NodeStatus)
+		votes  bool
 	}{
-		{"as it is", func(*View, *wire.NodeStatus) {}, true, false},
-		{"a replica is far behind", func(v *View, _ *wire.NodeStatus) { v.status.Nodes[0].Groups[9].Committed = 1e6 }, false, false},
-		{"its data directory is stalled", func(_ *View, old *wire.NodeStatus) { old.DataStalled = true }, false, false},
-		{"its check has not tried all shards", func(_ *View, old *wire.NodeStatus) { old.Disks[0].Scrub.Error = "" }, true, true},
-		{"it is no old node", func(v *View, _ *wire.NodeStatus) { v.Facts.Nodes[0].Protocol = wire.MaxVersion }, true, true},
-		{"no group is stopped", func(v *View, _ *wire.NodeStatus) { v.stopped = nil }, false, true},
+		{"as it is", func(*View, *wire.NodeStatus) {}, true},
+		{"a replica is far behind", func(v *View, _ *wire.NodeStatus) { v.status.Nodes[0].Groups[9].Committed = 1e6 }, false},
+		{"its data directory is stalled", func(_ *View, n *wire.NodeStatus) { n.DataStalled = true }, false},
+		{"no group is stopped", func(v *View, _ *wire.NodeStatus) { v.stopped = nil }, false},
 	} {
 		v := threeNodes()
-		old := v.status.Nodes[2]
-		old.Ready, old.Disks = false, []*wire.DiskStatus{{Scrub: &wire.ScrubStatus{Checking: true, Error: "timed out"}}}
-		v.stopped, v.Facts.Nodes = []eggs.GroupID{7}, []*wire.NodeFact{{Id: old.Id, Protocol: 29}}
-		x.change(v, old)
+		v.status.Nodes[2].Ready, v.stopped = false, []eggs.GroupID{7}
+		x.change(v, v.status.Nodes[2])
 		if got, detail := v.majoritiesWithout([]uint64{2}, false); (got == OK) != x.votes {
 			t.Errorf("%s: %s (%s)", x.name, got, detail)
-		}
-		why, warnings := v.uncheckedDisk([]uint64{2}), v.stuckCheckWarnings([]uint64{2})
-		if (why != "") != x.isWaited || (warnings == nil) != x.isWaited {
-			t.Errorf("%s: it waits for %q, and warns of %q", x.name, why, warnings)
 		}
 	}
 }

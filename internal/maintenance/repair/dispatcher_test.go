@@ -11,7 +11,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/diskqueue"
-	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
 )
 
@@ -224,20 +223,6 @@ func (c failingQueries) Query(ctx context.Context, q *wire.ShardQuery) (*wire.Sh
 		return nil, err
 	}
 	return c.Operator.Query(ctx, q)
-}
-
-// TestOlderCluster: below protocol 10 the leader does the work, at the default rate.
-func TestOlderCluster(t *testing.T) {
-	simulate(t, nil, func(t *testing.T, s *simulation) {
-		s.routes.Protocol = wire.LargeClusterVersion - 1
-		s.addFiles(50, 1)
-		s.retire(1)
-		s.start()
-		took, st := s.finish(), s.leaders[0].stats()
-		if st.Spans != 50 || float64(st.Bytes)/took.Seconds() > 1.2*repair.DefaultRepairRate {
-			t.Errorf("the leader did %+v in %v", st, took)
-		}
-	})
 }
 
 // TestExplicitRate: a node's rate limits what it does as a worker, and what it hands out as a leader.

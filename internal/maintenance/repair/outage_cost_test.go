@@ -37,7 +37,7 @@ func TestCostOf(t *testing.T) {
 		{"the file is lost already", outage{Gone: d[:3]}, outage{Gone: d[3:4]}, none, none, none},
 	} {
 		for _, protocol := range []uint32{6, wire.MaxVersion} {
-			got, err := repair.CostOf(bg, c, protocol, x.present, x.further)
+			got, err := repair.CostOf(bg, c, x.present, x.further)
 			if err != nil || got.Lost != x.lost || got.Unreadable != x.unreadable || got.Degraded != x.degraded ||
 				slices.Contains(got.Examples, id) != (x.unreadable == one) {
 				t.Errorf("%s, protocol %d: %+v, %v", x.name, protocol, got, err)
@@ -49,7 +49,7 @@ func TestCostOf(t *testing.T) {
 	}})
 	require.NoError(t, err)
 	for _, protocol := range []uint32{6, wire.MaxVersion} {
-		if got, err := repair.CostOf(bg, c, protocol, outage{}, outage{Gone: d[1:3]}); err != nil || got.Lost != one {
+		if got, err := repair.CostOf(bg, c, outage{}, outage{Gone: d[1:3]}); err != nil || got.Lost != one {
 			t.Errorf("a third block is damaged, protocol %d: %+v, %v", protocol, got, err)
 		}
 	}

@@ -54,8 +54,7 @@ func heldSpans(
 }
 
 // spansOn is heldSpans without most of those that have no damaged block, and fewer than least blocks on the disks.
-// The shards of old clusters leave out none. Without disks it is Spans: a reader reports a bad block for the file that
-// it reads, which may share the span.
+// Without disks it is Spans: a reader reports a bad block for the file that it reads, which may share the span.
 func spansOn(
 	ctx context.Context, c client.Operator, id eggs.InodeID, disks []uint64, least uint32,
 ) iter.Seq2[*client.BlockSpan, error] {

@@ -58,12 +58,11 @@ func (x *indexedWorld) Routes() *wire.Routes {
 	return r
 }
 
-// open is openNodes, and gives the scheduler the facts with a protocol version.
-func (x *indexedWorld) open(t *testing.T, nodes int, protocol uint32) {
+// open is openNodes, and gives the scheduler the facts.
+func (x *indexedWorld) open(t *testing.T, nodes int) {
 	openNodes(x.w, x.Client, nodes)
 	facts, err := clusterfacts.Fetch(bg, x.Client)
 	require.NoError(t, err)
-	facts.Protocol = protocol
 	for _, d := range facts.Disks {
 		if d.Draining { // repair has nothing to do
 			d.Draining, d.Retired = false, true
@@ -82,13 +81,13 @@ func (x *indexedWorld) run(t *testing.T) {
 // without a pass over all files.
 func TestOpenFileIsSpread(t *testing.T) {
 	withIndex(t, memcluster.Config{Nodes: 4, Disks: 4}, func(t *testing.T, x *indexedWorld) {
-		x.open(t, 2, wire.MaxVersion)
+		x.open(t, 2)
 		f, err := x.Create(bg, eggs.Root, "f", client.CreateOptions{Mode: 0o644})
 		require.NoError(t, err)
 		_, err = f.Write(make([]byte, 300_000))
 		require.NoError(t, err)
 		time.Sleep(time.Second) // its first spans are written
-		x.open(t, 4, wire.MaxVersion)
+		x.open(t, 4)
 		x.run(t)
 		time.Sleep(10 * time.Minute)
 		_, err = f.Close(bg)
@@ -109,10 +108,10 @@ func TestOpenFileIsSpread(t *testing.T) {
 // although a new span would be spread no better.
 func TestSpreadBesideFullNode(t *testing.T) {
 	withIndex(t, memcluster.Config{Nodes: 3, Disks: 4}, func(t *testing.T, x *indexedWorld) {
-		x.open(t, 2, wire.MaxVersion)
+		x.open(t, 2)
 		files := putFiles(t, x.Client, 1, 60_000, 0)
 		x.readOnly = x.w.Nodes[0]
-		x.open(t, 3, wire.MaxVersion)
+		x.open(t, 3)
 		x.run(t)
 		time.Sleep(time.Minute)
 		spread(t, x.w, x.Client, files.ids)
@@ -124,43 +123,29 @@ func TestSpreadBesideFullNode(t *testing.T) {
 func TestSpreadAfterReturnBesideFullNode(t *testing.T) {
 	withIndex(t, memcluster.Config{Nodes: 3, Disks: 4}, func(t *testing.T, x *indexedWorld) {
 		x.readOnly = x.w.Nodes[0]
-		x.open(t, 3, wire.MaxVersion)
+		x.open(t, 3)
 		x.run(t)
 		time.Sleep(time.Minute)
-		x.open(t, 2, wire.MaxVersion)
+		x.open(t, 2)
 		files := putFiles(t, x.Client, 1, 60_000, 0)
 		time.Sleep(time.Minute)
-		x.open(t, 3, wire.MaxVersion)
+		x.open(t, 3)
 		time.Sleep(time.Minute)
 		spread(t, x.w, x.Client, files.ids)
-	})
-}
-
-// TestSpreadBeforeUpgrade: below protocol 10 there is no index by shape, and spans are still spread.
-func TestSpreadBeforeUpgrade(t *testing.T) {
-	withIndex(t, memcluster.Config{Nodes: 3, Disks: 4}, func(t *testing.T, x *indexedWorld) {
-		x.open(t, 2, wire.LargeClusterVersion-1)
-		files := putFiles(t, x.Client, 1, 60_000, 0)
-		x.open(t, 3, wire.LargeClusterVersion-1)
-		x.run(t)
-		time.Sleep(time.Minute)
-		if spread(t, x.w, x.Client, files.ids); x.scans.Load() == 0 {
-			t.Error("the index was used")
-		}
 	})
 }
 
 // TestNarrowSpansWait: the widener read all narrow spans every minute, also while there were too few disks for them.
 func TestNarrowSpansWait(t *testing.T) {
 	withIndex(t, memcluster.Config{Nodes: 3, Disks: 2}, func(t *testing.T, x *indexedWorld) {
-		x.open(t, 2, wire.MaxVersion)
+		x.open(t, 2)
 		files := putFiles(t, x.Client, 1, 60_000, 0)
 		x.facts.Store(&wire.Facts{Protocol: wire.MaxVersion})
 		x.run(t)
 		if time.Sleep(10 * time.Minute); x.queries.Load() > 0 {
 			t.Errorf("%d queries were sent without disks to widen on", x.queries.Load())
 		}
-		x.open(t, 3, wire.MaxVersion)
+		x.open(t, 3)
 		time.Sleep(time.Minute)
 		if s := spansOf(t, x.Client, files.ids...)[0]; s.Parity.Blocks() != 6 {
 			t.Errorf("the span has %s", s.Parity)

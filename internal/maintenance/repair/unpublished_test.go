@@ -96,7 +96,7 @@ func TestOpenFileIsSpreadAndWidened(t *testing.T) {
 			t.Fatalf("%+v: %d bytes count as unsafe, want 200000", cfg, got)
 		}
 		openNodes(w, c, 3)
-		_, err := newCommand(c).WidenAll(bg, wire.MaxVersion)
+		_, err := newCommand(c).WidenAll(bg)
 		require.NoError(t, cmp.Or(err, newCommand(c).SpreadAll(bg)))
 		if got := unsafe(); got != 0 {
 			t.Fatalf("%+v: %d bytes are still unsafe", cfg, got)

@@ -38,7 +38,7 @@ func ParseLabel(b []byte) (Label, bool) {
 	return l, l.Origin != 0 && l.Parity.D > 0 && l.Stripes > 0 && int(l.Position) < l.Parity.Blocks()
 }
 
-// addLabels asks for a label in the certificate of each new block. Shards below protocol 13 ignore that.
+// addLabels asks for a label in the certificate of each new block.
 func (s *Swap) addLabels() {
 	l := s.Label
 	l.Class = uint8(s.Scratch.Class)

@@ -195,8 +195,8 @@ func TestWrongBaseIsRefused(t *testing.T) {
 	}
 }
 
-// TestMapsOfReleasedNodes: a released node ignores the request for deltas, and what it sends is no base for one.
-func TestMapsOfReleasedNodes(t *testing.T) {
+// TestWholeMapIsNoBase: a map that was not sent as a delta is no base for one.
+func TestWholeMapIsNoBase(t *testing.T) {
 	var f Follower
 	_, err := f.Apply(encode(NewPublisher(someRoutes(3)).Subscribe(f.Subscribe()).Next(time.Time{})))
 	require.NoError(t, err)

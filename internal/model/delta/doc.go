@@ -2,8 +2,7 @@
 // that their cost follows the change and not the size of the cluster. It has both ends of each exchange, and does no
 // I/O. Receivers always end up with whole, immutable messages.
 //
-// A receiver asks for deltas in fields that older nodes ignore, and an answer says whether it is one. So either side
-// may be of an older release.
+// A receiver asks for deltas, and an answer says whether it is one.
 //
 // # The base of a delta
 //

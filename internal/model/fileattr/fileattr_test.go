@@ -32,7 +32,7 @@ func TestRebind(t *testing.T) {
 		{Unfinished, Value[uint64](original), dropped},
 		{First, Value(original, other), dropped},
 		{Lineage, Value(original, other, other, other), dropped},
-		{Link, LinkValue(original, eggs.HardLink{Number: 9}), dropped},
+		{Link, Value[uint64](original, 9, 0, 0), dropped},
 	} {
 		got := dropped
 		if value, ok := Rebind(c.name, c.value, original, other); ok {

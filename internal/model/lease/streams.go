@@ -88,7 +88,7 @@ func (s *Streams) ServeIn(
 	}
 	id := streamID{holder, volume}
 	open := &stream{make(chan *wire.Recall, maxQueued), from.GetProcess(), make(chan struct{})}
-	if open.process == nil { // a client before protocol 7
+	if open.process == nil { // a hello need not name one
 		open.process = &wire.Process{Id: holder, Program: from.GetSoftware()}
 	}
 	s.add(id, open)

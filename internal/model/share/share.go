@@ -32,7 +32,7 @@ type Extent struct {
 	HolderBytes int64 // of all its spans
 	Nameless    bool  // the holder is kept only because its spans are shared
 
-	// As in wire.Extent. Nodes before protocol 13 report 0.
+	// As in wire.Extent.
 	References, ReferencesEver uint64
 
 	holeBytes int64 // of the range; set by PlanPieces
@@ -42,7 +42,7 @@ type Extent struct {
 type Writer interface {
 	ID() eggs.InodeID
 	// Extents returns what the file can share of some ranges of a source, which are in order. That is nothing if the
-	// source is in another shard, or the cluster is too old.
+	// source is in another shard.
 	Extents(src *Source, ranges []Range) ([]Extent, error)
 	// Share appends an extent. The shard learns of it with the next request, so the source must outlast that.
 	Share(src *Source, x Extent) error

@@ -56,7 +56,4 @@ func TestCellsTakeEffect(t *testing.T) {
 			t.Errorf("%T: apply has a refusal only for PutKey: use byLeader", row.wrapper)
 		}
 	}
-	if needs(wire.MaxVersion, true) == 0 {
-		t.Errorf("the type protocols has no bit for version %d", wire.MaxVersion)
-	}
 }

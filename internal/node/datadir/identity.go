@@ -46,7 +46,7 @@ type Identity struct {
 	Protocol  uint32         `json:"protocol"`         // the cluster's version when it was last heard of
 	LogExists bool           `json:"log_exists"`       // raft.log was made; if it is gone, so are the node's votes
 
-	// Released binaries ignore the following fields, and drop them when they write the file.
+	// The file of an older release may lack the following fields: see old_data.go.
 	Data     string `json:"data,omitempty"`     // where the directory was when this was written, see relocate
 	Epoch    int64  `json:"epoch,omitempty"`    // grows while the directory is in use, see Dir.AdvanceEpoch
 	Recorded string `json:"recorded,omitempty"` // the address with which the node last enrolled
@@ -54,8 +54,8 @@ type Identity struct {
 	FromFile []string `json:"from_file,omitempty"` // the resettable settings whose values came from the settings file
 
 	BackupsOff bool             `json:"backups_off,omitempty"`
-	Backup     *backup.Schedule `json:"backup,omitempty"`  // nil: on a data disk, unless BackupsOff
-	Lineage    *Lineage         `json:"lineage,omitempty"` // since protocol 7, so no released binary drops it
+	Backup     *backup.Schedule `json:"backup,omitempty"` // nil: on a data disk, unless BackupsOff
+	Lineage    *Lineage         `json:"lineage,omitempty"`
 
 	Damage *Damage           `json:"damage,omitempty"`
 	Check  *wire.CheckRecord `json:"check,omitempty"`

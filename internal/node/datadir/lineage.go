@@ -19,7 +19,7 @@ type Lineage struct {
 	Disks     []string `json:"disks"`
 	Drill     bool     `json:"drill,omitempty"`
 
-	// Awaited has the paths that this node does not format, see CheckAwaited. Released binaries drop it.
+	// Awaited has the paths that this node does not format, see CheckAwaited.
 	Awaited []string `json:"awaited,omitempty"`
 }
 

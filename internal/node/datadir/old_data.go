@@ -12,9 +12,9 @@ import (
 	"eggsfs/internal/blockstore/disk"
 )
 
-// Released binaries drop the fields of node.json that they don't know. The functions here infer those that matter.
+// The node.json of an older release lacks some fields. The functions here infer those that matter.
 
-// inferLocation returns where the data directory was when a released binary wrote node.json, which does not say so. It
+// inferLocation returns where the data directory was when an older release wrote node.json, which does not say so. It
 // returns "" if no remembered path was inside the directory.
 func (id *Identity) inferLocation(data string) string {
 	for _, d := range id.Disks {

@@ -24,7 +24,7 @@ type site struct {
 
 func newSite(t *testing.T, nodes uint64) *site {
 	s := &site{
-		t: t, facts: &wire.Facts{Protocol: wire.AbsentDiskVersion}, now: eggs.TimeOf(time.Unix(1_000_000, 0)),
+		t: t, facts: &wire.Facts{}, now: eggs.TimeOf(time.Unix(1_000_000, 0)),
 		away: map[uint64]bool{}, readOnly: map[uint64]bool{}, width: 3,
 	}
 	for n := uint64(1); n <= nodes; n++ {
@@ -74,9 +74,6 @@ func (s *site) record(v *diskDecision) {
 	if v.mask&maskRetired != 0 {
 		s.t.Fatalf("a timer retires %v", d)
 	}
-	if s.facts.Protocol < wire.AbsentDiskVersion && (v.mask&maskAbsence != 0 || v.disk.AutoDrain) {
-		s.t.Fatalf("protocol %d can't record %v", s.facts.Protocol, v)
-	}
 	if v.mask&maskSilent != 0 {
 		d.SilentSince = v.disk.SilentSince
 	}
@@ -96,18 +93,24 @@ func (s *site) newLeader(after time.Duration) {
 
 // TestAbsenceIsUndone: a node that was off for an hour lost its disks for good.
 func TestAbsenceIsUndone(t *testing.T) {
-	for _, protocols := range [][2]uint32{{23, 23}, {22, 22}, {22, 23}} {
-		s := newSite(t, 3)
-		s.facts.Protocol = protocols[0]
-		s.facts.Disks[1].Draining = true // by an operator, so it stays
-		s.away[1] = true
-		s.run(59*time.Minute, 101)
-		s.run(2*time.Minute, 100, 101)
-		s.facts.Protocol = protocols[1]
-		s.run(2*time.Hour, 100, 101)
-		s.away[1] = false
-		s.run(time.Second, 101)
-	}
+	s := newSite(t, 3)
+	s.facts.Disks[1].Draining = true // by an operator, so it stays
+	s.away[1] = true
+	s.run(59*time.Minute, 101)
+	s.run(2*time.Minute, 100, 101)
+	s.run(2*time.Hour, 100, 101)
+	s.away[1] = false
+	s.run(time.Second, 101)
+}
+
+// TestMarkedDrainIsUndone: at protocol 22, a drain with a mark was stored in place of an absence.
+func TestMarkedDrainIsUndone(t *testing.T) {
+	s := newSite(t, 3)
+	s.away[1] = true
+	s.facts.Disks[0].Draining, s.facts.Disks[0].SilentSince = true, int64(s.now)-int64(2*time.Hour)+drainMark
+	s.run(2*time.Hour, 100, 101)
+	s.away[1] = false
+	s.run(time.Second)
 }
 
 // TestShutdownDoesNotCount: a node that stopped first and started 70 s late had been "silent for 48 hours".

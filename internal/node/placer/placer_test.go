@@ -87,26 +87,6 @@ func TestLearnerIsHostedAgain(t *testing.T) {
 	}
 }
 
-// TestStrayReplicas: the audit drops a replica only if the group's leader agrees with the record.
-func TestStrayReplicas(t *testing.T) {
-	facts, st := &wire.Facts{}, &wire.NodeStatus{Id: 2}
-	for g := range uint32(6) {
-		facts.Groups = append(facts.Groups, &wire.PutReplicas{Group: g, Voters: []uint64{1}})
-		st.Groups = append(st.Groups, &wire.GroupStatus{Group: g, Committed: 10})
-	}
-	facts.Groups[1].Learners = []uint64{2}
-	leaders := map[uint32]*wire.GroupStatus{ // group 5 has no leader
-		0: {Voters: []uint64{1}, Committed: 11},
-		1: {Voters: []uint64{1}, Committed: 11},
-		2: {Voters: []uint64{1, 2}, Committed: 11},
-		3: {Voters: []uint64{1}, Learners: []uint64{2}, Committed: 11},
-		4: {Voters: []uint64{1}, Committed: 9}, // deposed
-	}
-	if got := strayReplicas(facts, st, leaders); !slices.Equal(got, []uint32{0}) {
-		t.Errorf("stray replicas are %v, want only group 0", got)
-	}
-}
-
 // TestTieBreaker: a voter gets an empty replica only if no election with its vote can lose a committed entry.
 func TestTieBreaker(t *testing.T) {
 	type views = map[uint64]*wire.GroupStatus

@@ -20,7 +20,7 @@ type safetyRow struct {
 
 // safetyPanel is what the first page says about the safety of files.
 type safetyPanel struct {
-	Rows  []safetyRow // none below protocol 7
+	Rows  []safetyRow
 	Notes []string
 }
 
@@ -30,31 +30,24 @@ func (l *model) safety() safetyPanel {
 		// Warnings are at the top of the page.
 		return slices.ContainsFunc(l.st.Warnings, func(w *wire.Problem) bool { return health.NoteOf(w) == note })
 	})}
-	if s == nil {
-		p.Notes = append([]string{"files are counted once all nodes are upgraded to protocol 7"}, p.Notes...)
-		return p
-	}
 	for _, c := range safety.Shown {
 		t := safety.Tally(s, c.Bit)
 		p.Rows = append(p.Rows, safetyRow{
 			c.Text, humanize.Comma(int64(t.GetFiles())), humanize.IBytes(t.GetBytes()), t.GetFiles() > 0,
 		})
 	}
-	if s.Incomplete > 0 || s.Shards < eggs.Shards {
+	if s.GetIncomplete() > 0 || s.GetShards() < eggs.Shards {
 		p.Notes = append([]string{"not all shards are counted, so the numbers may be too low"}, p.Notes...)
 	}
 	return p
 }
 
-// measureSafety gives a node's counts. Below protocol 7 it has none, and zeros would be wrong.
+// measureSafety gives a node's counts.
 func measureSafety(to metrics.Sink, s *wire.Safety) {
-	if s == nil {
-		return
-	}
 	for _, c := range safety.Shown {
 		t := safety.Tally(s, c.Bit)
 		to.Value(metrics.UnsafeFiles, float64(t.GetFiles()), c.Name)
 		to.Value(metrics.UnsafeBytes, float64(t.GetBytes()), c.Name)
 	}
-	to.Value(metrics.ShardsCounted, float64(s.Shards-s.Incomplete))
+	to.Value(metrics.ShardsCounted, float64(s.GetShards()-s.GetIncomplete()))
 }

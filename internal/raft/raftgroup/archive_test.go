@@ -14,24 +14,21 @@ import (
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
-	"eggsfs/wire"
 )
 
 // archiveCluster has three nodes and two groups, whose logs are truncated after a few entries.
 type archiveCluster struct {
 	*testCluster
-	version atomic.Uint32
-	free    atomic.Int64
-	random  *rand.ChaCha8
+	free   atomic.Int64
+	random *rand.ChaCha8
 }
 
 func startArchiveCluster(t *testing.T) *archiveCluster {
 	t.Helper()
 	c := &archiveCluster{random: rand.NewChaCha8([32]byte{})}
-	c.version.Store(wire.LargeClusterVersion)
 	c.free.Store(1 << 40)
 	c.testCluster = startTestCluster(t, 3, 2, func(cfg *Config) {
-		cfg.Version, cfg.freeSpace = c.version.Load, c.free.Load
+		cfg.freeSpace = c.free.Load
 		cfg.Truncate = TruncateLimits{Limit: 100 << 10, Tail: 20 << 10}
 	})
 	return c
@@ -101,8 +98,7 @@ func TestRestartNeedsNoSnapshot(t *testing.T) {
 	})
 }
 
-// Entries are given up when a snapshot is cheaper or space runs out, and none are kept before the cluster has the
-// version. The node then catches up by a snapshot.
+// Entries are given up when a snapshot is cheaper or space runs out. The node then catches up by a snapshot.
 func TestArchiveIsGivenUp(t *testing.T) {
 	needs.Time(t)
 	for name, f := range map[string]func(*archiveCluster){
@@ -117,10 +113,6 @@ func TestArchiveIsGivenUp(t *testing.T) {
 			c.free.Store(minReserve / 2)
 			wait.Until(c.t, "the archives are removed", func() bool { return c.archived() == 0 })
 			c.write(40, 40) // a request that waits for the node may hold all earlier entries
-		},
-		"an old cluster": func(c *archiveCluster) {
-			c.version.Store(wire.LargeClusterVersion - 1)
-			c.write(40, 40)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

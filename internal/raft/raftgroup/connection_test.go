@@ -86,7 +86,7 @@ func garbage(good greeting) map[string][]byte {
 		"zeros":                                 make([]byte, 4096),
 		"another cluster":                       hello(func(g *greeting) { g.cluster = 5 }),
 		"meant for another node":                hello(func(g *greeting) { g.to = 2 }),
-		"another version":                       hello(func(g *greeting) { g.version = 9 }),
+		"a much newer version":                  hello(func(g *greeting) { g.version += 2 }),
 		"a node that says it is us":             hello(func(g *greeting) { g.from = good.to }),
 		"a body cut short":                      frameOf(frameAppend, 1, []byte{1, 2, 3}),
 		"a length beyond all bounds":            huge,
@@ -171,6 +171,19 @@ func TestGreetingMustAgreeWithTLS(t *testing.T) {
 			t.Errorf("welcome %+v, %v", w, err)
 		}
 	})
+}
+
+// TestGreetingOfLastRelease: release 0.9 is a peer until the cluster has switched. A node that has migrated alone must
+// not lead such peers, since they would exit at its first entry.
+func TestGreetingOfLastRelease(t *testing.T) {
+	for cluster, want := range map[uint32]error{wire.MinVersion: nil, wire.MaxVersion: eggs.Version} {
+		h := &Host{cfg: Config{Node: 1, Cluster: testClusterID, Version: func() uint32 { return cluster }}}
+		g := greeting{version: 3, cluster: testClusterID, from: 6, to: 1}
+		r := bufio.NewReader(bytes.NewReader(appendFrame(nil, frameHello, 0, 0, g.append)))
+		if _, err := h.readGreeting(r, frameHello); !errors.Is(err, want) {
+			t.Errorf("at protocol %d: %v, want %v", cluster, err, want)
+		}
+	}
 }
 
 // TestAddressOfAnotherNode: a reinstalled node logged "wrong cluster" whenever a peer dialed its predecessor.

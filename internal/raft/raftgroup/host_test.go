@@ -410,3 +410,6 @@ func TestViewAt(t *testing.T) {
 		}
 	})
 }
+
+// SetPeers is SetMesh for a cluster in which all these nodes are connected to each other.
+func (h *Host) SetPeers(ids []eggs.NodeID) { h.SetMesh(Mesh{Peers: ids, Witnesses: ids}) }

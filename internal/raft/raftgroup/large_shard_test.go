@@ -26,9 +26,8 @@ type meter struct {
 	perByte time.Duration // of a snapshot
 }
 
-// tune makes a node part of a cluster of the newest version, with ample free space and this meter.
+// tune gives a node ample free space and this meter.
 func (m *meter) tune(c *Config) {
-	c.Version = func() uint32 { return wire.LargeClusterVersion }
 	c.freeSpace = func() int64 { return 1 << 40 }
 	dial := c.Dial
 	c.Dial = func(ctx context.Context, to eggs.NodeID) (net.Conn, error) {

@@ -33,17 +33,13 @@ const (
 type logReport uint8
 
 const (
-	logUnreported logReport = 0  // by release 0.3 and earlier
-	logUnproven   logReport = 14 // it has not synced lately, or too slowly to win an election
-	logStalled    logReport = 15 // a sync has been in progress for Timers.Silent
+	logUnproven logReport = 14 // it has not synced lately, or too slowly to win an election
+	logStalled  logReport = 15 // a sync has been in progress for Timers.Silent
 )
 
 // replaces reports whether a node with this report should help to replace a leader whose log has stalled for so long.
 func (r logReport) replaces(stalled time.Duration, t *Timers) bool {
-	if r == logUnreported { // such a node exits when its own log stalls for that long
-		return stalled >= LongStall
-	}
-	return r <= raftlog.RecentSyncs && stalled >= time.Duration(r)*t.Silent
+	return r > 0 && r <= raftlog.RecentSyncs && stalled >= time.Duration(r)*t.Silent
 }
 
 // logWatch is the state of the detection of a stalled log. The package comment has the rules.

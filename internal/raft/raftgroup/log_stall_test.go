@@ -293,12 +293,3 @@ func TestVacatedLeadershipIsResumed(t *testing.T) {
 		wait.Until(t, "the leader is known", func() bool { return two.host.leaders.get(0).node == one.id })
 	})
 }
-
-// Released nodes report nothing about their logs, and replace a leader as late as when it exited.
-func TestUnreportedLogReplacesLate(t *testing.T) {
-	var timers Timers
-	timers.fill()
-	if logUnreported.replaces(LongStall-1, &timers) || !logUnreported.replaces(LongStall, &timers) {
-		t.Errorf("the limit is not %v", LongStall)
-	}
-}

@@ -68,9 +68,6 @@ type Mesh struct {
 	Relays    []eggs.NodeID // are asked for the leaders of all groups, and for what their Down returns
 }
 
-// SetPeers is SetMesh for a cluster in which all these nodes are connected to each other.
-func (h *Host) SetPeers(ids []eggs.NodeID) { h.SetMesh(Mesh{Peers: ids, Witnesses: ids}) }
-
 // SetMesh keeps this node connected to the nodes of m and to the members of its groups. Other nodes are forgotten,
 // unless they keep up a connection that only they have dialled. It should be called every few seconds. The slices must
 // not be changed afterwards.

@@ -17,7 +17,6 @@ import (
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
-	"eggsfs/wire"
 )
 
 // Raft goes back to the index of a snapshot that is older than the state, and panics at the next commit when the
@@ -78,7 +77,7 @@ func TestDeposedLeaderSendsNoSnapshot(t *testing.T) {
 func TestLargeSnapshotNeedsLeadership(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startTestCluster(t, 2, 1, func(cfg *Config) {
-			cfg.Version, cfg.largeState = func() uint32 { return wire.LargeClusterVersion }, -1
+			cfg.largeState = -1
 		})
 		require.NoError(t, c.put(0, "k=v", time.Minute))
 		leader := c.leader(0)
@@ -129,7 +128,7 @@ func TestOversizedSnapshot(t *testing.T) {
 	needs.Time(t)
 	inBubble(t, func(t *testing.T) {
 		c := startTestCluster(t, 3, 1, func(cfg *Config) {
-			cfg.Version, cfg.largeState = func() uint32 { return wire.LargeClusterVersion }, -1
+			cfg.largeState = -1
 			cfg.MinFree, cfg.freeSpace = 1<<60, func() int64 { return 0 }
 			cfg.Truncate = TruncateLimits{Limit: 4 << 20, Tail: 1 << 20}
 		})
