@@ -16,7 +16,9 @@ var protocol17 = replay.Machine{
 	Apply: func(state *statestore.Memory, data []byte, protocol uint32) (replies []byte) {
 		entry := &wire.CdcEntry{}
 		decode(data, entry)
-		entry.Version = protocol
+		if protocol != replay.AsRecorded {
+			entry.Version = protocol
+		}
 		for _, a := range state.Apply(encode(entry)).([]applied) {
 			if a.txn != nil {
 				replies = append(replies, encode(a.txn.rec)...)

@@ -21,7 +21,9 @@ var protocol17 = replay.Machine{
 		if err := entry.UnmarshalVT(data); err != nil {
 			panic(err)
 		}
-		entry.Version = protocol
+		if protocol != replay.AsRecorded {
+			entry.Version = protocol
+		}
 		return encode(state.Apply(encode(entry)).(*wire.ShardReply))
 	},
 }
