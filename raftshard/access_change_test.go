@@ -16,9 +16,8 @@ func TestAccessChanged(t *testing.T) {
 		{Tag: acl.Owner}, {Tag: acl.User, Rights: 4, ID: 7}, {Tag: acl.OwningGroup}, {Tag: acl.Mask, Rights: 4}, {Tag: acl.Other},
 	}
 	for _, isDir := range []bool{false, true} {
-		b := newBench(t)
-		protocol := uint32(wire.AccessChangeVersion - 1)
-		b.s.version = func() uint32 { return protocol }
+		const protocol = wire.AccessChangeVersion - 1
+		b := newBenchAt(t, protocol)
 		b.do(t, b.create(t, "f", []byte("x"))...)
 		id := eggs.Root
 		stat := func() *wire.Attr {
@@ -43,7 +42,8 @@ func TestAccessChanged(t *testing.T) {
 		if before.AccessChanged != 0 {
 			t.Fatalf("protocol %d has recorded the time %d", protocol, before.AccessChanged)
 		}
-		protocol, last := wire.AccessChangeVersion, before.Ctime
+		b.writeAt(wire.AccessChangeVersion)
+		last := before.Ctime
 		for _, c := range []struct {
 			says   string
 			verb   *wire.Verb

@@ -11,8 +11,7 @@ import (
 // TestActorNeedsProtocol: an older replica ignores the actor of an entry, so a newer one must not store it either.
 func TestActorNeedsProtocol(t *testing.T) {
 	for protocol, want := range map[uint32]bool{wire.ActorVersion - 1: false, wire.ActorVersion: true} {
-		b := newBench(t)
-		b.s.version = func() uint32 { return protocol }
+		b := newBenchAt(t, protocol)
 		b.do(t, b.create(t, "f", []byte("x"))...)
 		b.do(t, &wire.Verb{
 			Verb:  &wire.Verb_Unlink{Unlink: &wire.Unlink{Dir: uint64(eggs.Root), Name: "f"}},

@@ -24,16 +24,25 @@ type bench struct {
 	confinement *wire.Confinement // of its requests and queries
 }
 
-func newBench(tb testing.TB) *bench {
+func newBench(tb testing.TB) *bench { return newBenchAt(tb, wire.MinVersion) }
+
+// newBenchAt is newBench with entries of any protocol.
+func newBenchAt(tb testing.TB, protocol uint32) *bench {
 	key, err := auth.NewKey()
 	require.NoError(tb, err)
 	b := &bench{shard: eggs.Root.Shard()}
 	b.g = newSoloGroup(NewMachine(b.shard, key))
 	tb.Cleanup(b.g.mem.Close)
-	b.s = New(Config{Shard: b.shard, Group: b.g, Machine: b.g.machine})
+	version := func() uint32 { return protocol }
+	b.s = New(Config{Shard: b.shard, Group: b.g, Machine: b.g.machine, Version: b.g.writeAt(version)})
 	r := b.do(tb, &wire.Verb{Verb: &wire.Verb_OpenSession{OpenSession: &wire.OpenSession{}}})
 	b.session = r.Results[0].GetSessionOpened().Session
 	return b
+}
+
+// writeAt makes the bench's next entries those of a protocol: see soloGroup.writeAt.
+func (b *bench) writeAt(protocol uint32) {
+	b.s.version = b.g.writeAt(func() uint32 { return protocol })
 }
 
 func (b *bench) request(verbs ...*wire.Verb) *wire.ShardRequest {

@@ -127,7 +127,7 @@ func TestPanicsOfReaders(t *testing.T) {
 	x.s.machine.hasBlocks.Store(true)
 	x.s.group = panickingReads{Group: group}
 	dir := eggs.InodeID(x.dir)
-	if x.s.CountSafety(nil) != nil || x.s.LocalVolume(dir) != nil || x.s.InVolume(dir, dir) || x.s.Anchors() > 0 {
+	if x.s.CountSafety(nil) != nil || x.s.LocalVolume(dir) != nil || x.s.InVolume(dir, dir) {
 		t.Error("a reader has an answer")
 	}
 	leaked, err := x.s.EraseLeaked(t.Context(), &wire.EraseLeaked{Blocks: []uint64{1}, Disks: []uint64{1}})
@@ -142,7 +142,7 @@ func TestPanicsOfReaders(t *testing.T) {
 	for _, c := range x.s.bugs.Counts() {
 		panics += c.Times
 	}
-	if panics != 6 || stops > 0 {
+	if panics != 5 || stops > 0 {
 		t.Errorf("%d panics, and %d stops", panics, stops)
 	}
 

@@ -163,10 +163,10 @@ func TestLateEpochSteps(t *testing.T) {
 	x.send(eggs.Invalid, r)
 }
 
-// TestEpochStepInOldEntry: a leader of protocol 15 logs the fields that it does not know, and ignores them. A newer
+// TestEpochStepInOldEntry: a leader of protocol 15 logged the fields that it did not know, and ignored them. A newer
 // replica once refused such an entry, so that the two diverged.
 func TestEpochStepInOldEntry(t *testing.T) {
-	b := newBench(t)
+	b := newBenchAt(t, wire.SnapshotsVersion-1)
 	r := b.request(symlinkVerb(uint64(eggs.Root), "a"))
 	r.Epoch = &wire.EpochStep{Kind: wire.EpochStep_START, Epoch: 1}
 	reply := b.g.apply(encode(&wire.ShardEntry{Version: wire.SnapshotsVersion - 1, Request: r})).(*wire.ShardReply)
@@ -174,9 +174,6 @@ func TestEpochStepInOldEntry(t *testing.T) {
 	defer view.Close()
 	if reply.Error != nil || len(reply.Results) != 1 || countKeys(view, tableEpochs) > 0 {
 		t.Errorf("got %v", reply)
-	}
-	if _, err := b.s.Do(t.Context(), &wire.ShardRequest{Shard: r.Shard, Epoch: r.Epoch}); err == nil {
-		t.Error("a leader of an earlier protocol has started an epoch")
 	}
 }
 

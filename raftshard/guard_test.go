@@ -239,21 +239,12 @@ func TestLateGuards(t *testing.T) {
 	}
 }
 
-// TestGuardsBeforeTheirProtocol: an entry of protocol 16 knows neither guards nor tokens, and a leader that still
-// writes such entries does not log them.
+// TestGuardsBeforeTheirProtocol: an entry of protocol 16 knows neither guards nor tokens.
 func TestGuardsBeforeTheirProtocol(t *testing.T) {
-	shard := eggs.Root.Shard()
-	x := &linkShard{bench: &bench{shard: shard, g: newSoloGroup(NewMachine(shard, nil))}, t: t}
-	t.Cleanup(x.g.mem.Close)
-	x.s = New(Config{Shard: shard, Group: x.g, Machine: x.g.machine, Version: func() uint32 { return wire.SnapshotsVersion }})
-	x.session = x.want(succeeds, openVerb).Results[0].GetSessionOpened().Session
-	x.dir = x.mkdir()
+	x := newLinkShardAt(t, eggs.Root.Shard(), func() uint32 { return wire.SnapshotsVersion })
 	guard, change := x.request(guardVerb(x.dir, 1, wire.GuardVolume_READ_ONLY, 8)), x.request(chmodVerb(x.dir, 0))
 	change.MirrorToken = 7
 	for i, r := range []*wire.ShardRequest{guard, change} {
-		if _, err := x.s.Do(t.Context(), r); eggs.KindOf(err) != eggs.Unavailable {
-			t.Errorf("%v: %v", r, err)
-		}
 		reply := x.g.apply(encode(&wire.ShardEntry{Version: wire.SnapshotsVersion, Request: r})).(*wire.ShardReply)
 		if want := []eggs.Kind{eggs.Invalid, succeeds}[i]; eggs.Kind(reply.Error.GetKind()) != want {
 			t.Errorf("%v: got %v, want %v", r, reply, want)

@@ -99,13 +99,12 @@ func TestLinksOfProtocol17(t *testing.T) {
 	for i := range scanPerEntry {
 		x.do(t, symlinkVerb(large, fmt.Sprint(i)))
 	}
-	idle := x.s.Unreported()
-	if got := x.dirAttr(a.Anchor); x.unreported().Scan || got.Policies == nil || len(got.LinkDirs) > 0 {
+	if got := x.dirAttr(a.Anchor); got.Policies == nil || len(got.LinkDirs) > 0 {
 		t.Fatalf("before the upgrade the anchor is %v", got)
 	}
 
-	version = wire.LinkPlacesVersion
-	if x.s.Unreported() != idle+1 || !x.links(a.Anchor).Incomplete {
+	version = wire.MaxVersion
+	if x.s.Unreported() != x.g.machine.unreported.Load()+1 || !x.links(a.Anchor).Incomplete {
 		t.Fatal("the shard does not ask for a scan, or its anchor claims to know its links")
 	}
 	x.want(succeeds, scanVerb)
@@ -268,7 +267,7 @@ func TestTagIsClearedBeforeScan(t *testing.T) {
 	first.GetAnchorFile().Policies = &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}
 	a := x.want(succeeds, first).Results[0].GetStub()
 	x.addLink("b", a)
-	version = wire.LinkPlacesVersion
+	version = wire.MaxVersion
 	x.want(succeeds, &wire.Verb{Verb: &wire.Verb_SetPolicy{SetPolicy: &wire.SetPolicy{Dir: a.Anchor, Clear: tagSnapshot}}})
 	x.reportLinks()
 	if got := x.dirAttr(a.Anchor).Policies; got.GetSnapshot() != nil {

@@ -26,13 +26,13 @@ func newLinkShard(t *testing.T, shard eggs.ShardID) *linkShard {
 	return newLinkShardAt(t, shard, func() uint32 { return wire.MaxVersion })
 }
 
-// newLinkShardAt is newLinkShard in a cluster of any protocol.
+// newLinkShardAt is newLinkShard with entries of any protocol.
 func newLinkShardAt(t *testing.T, shard eggs.ShardID, version func() uint32) *linkShard {
 	key, err := auth.NewKey()
 	require.NoError(t, err)
 	x := &linkShard{bench: &bench{shard: shard, g: newSoloGroup(NewMachine(shard, key))}, t: t}
 	t.Cleanup(x.g.mem.Close)
-	x.s = New(Config{Shard: shard, Group: x.g, Machine: x.g.machine, Version: version})
+	x.s = New(Config{Shard: shard, Group: x.g, Machine: x.g.machine, Version: x.g.writeAt(version)})
 	x.session = x.do(t, &wire.Verb{Verb: &wire.Verb_OpenSession{OpenSession: &wire.OpenSession{}}}).
 		Results[0].GetSessionOpened().Session
 	x.dir = x.mkdir()

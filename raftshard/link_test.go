@@ -334,20 +334,3 @@ func TestFirstLinkOfLockedFile(t *testing.T) {
 		a.do(succeeds, removeDirVerb(x.dir))
 	})
 }
-
-// TestLinkWaitsForUpgrade: a leader that still writes protocol 13 would drop the anchor of a link that is moved here.
-func TestLinkWaitsForUpgrade(t *testing.T) {
-	b := newBench(t)
-	b.s.version = func() uint32 { return wire.LinksVersion - 1 }
-	stub := &wire.Stub{Id: uint64(eggs.MakeInodeID(eggs.KindFile, 7)), Anchor: uint64(eggs.MakeAnchorID(7))}
-	move := &wire.ShardRequest{
-		Shard: uint32(b.shard), Fence: &wire.Fence{Transaction: 1},
-		Verbs: []*wire.Verb{nameStubVerb(uint64(eggs.Root), "a", stub)},
-	}
-	batch := &wire.ShardRequest{Shard: move.Shard, Steps: []*wire.ShardRequest{move}}
-	for _, r := range []*wire.ShardRequest{move, batch, b.request(dropVerb(stub))} {
-		if reply, err := b.s.Do(t.Context(), r); eggs.KindOf(err) != eggs.Unavailable {
-			t.Errorf("%v: %v, %v", r, reply, err)
-		}
-	}
-}

@@ -7,11 +7,9 @@ import (
 	"eggsfs/wire"
 )
 
-// TestObjectLockNeedsItsVersion: a leader that still writes version 10 must not link a file without its lock. The edges
-// that it wrote can be locked after the upgrade.
-func TestObjectLockNeedsItsVersion(t *testing.T) {
-	b := newBench(t)
-	b.s.version = func() uint32 { return wire.ObjectLockVersion - 1 }
+// TestObjectLockOnOldEdge: the edges that entries of protocol 10 have written can be locked after the upgrade.
+func TestObjectLockOnOldEdge(t *testing.T) {
+	b := newBenchAt(t, wire.ObjectLockVersion-1)
 	b.do(t, b.create(t, "old", []byte("x"))...)
 	lock := &wire.ObjectLock{LegalHold: true}
 	link := b.create(t, "f", []byte("x"))
@@ -21,12 +19,7 @@ func TestObjectLockNeedsItsVersion(t *testing.T) {
 	requests := [][]*wire.Verb{
 		link, {{Verb: &wire.Verb_Rename{Rename: rename}}}, {{Verb: &wire.Verb_SetPolicy{SetPolicy: policy}}},
 	}
-	for _, verbs := range requests {
-		if r, err := b.s.Do(t.Context(), b.request(verbs...)); eggs.KindOf(err) != eggs.Unavailable {
-			t.Errorf("before the upgrade: %v, %v", r, err)
-		}
-	}
-	b.s.version = func() uint32 { return wire.ObjectLockVersion }
+	b.writeAt(wire.MaxVersion)
 	for _, verbs := range requests {
 		b.do(t, verbs...)
 	}

@@ -27,7 +27,6 @@ var (
 // joinBench returns a shard with one file, and the verb that joins it to the file that was constructed last.
 func joinBench(t *testing.T) (*bench, *wire.JoinFile) {
 	b := newBench(t)
-	b.s.version = func() uint32 { return wire.ChangeableVersion }
 	id := b.do(t, b.create(t, "part", []byte("content"))...).Results[0].GetConstructed().Id
 	return b, &wire.JoinFile{Dir: uint64(eggs.Root), Name: "part", Target: id}
 }

@@ -18,7 +18,7 @@ func TestProtocol13Logs(t *testing.T) {
 		g := &soloGroup{mem: mem, machine: NewMachine(shard, nil)}
 		mem.Reopen(g.machine)
 		x := &linkShard{bench: &bench{g: g, shard: shard}, t: t, dir: uint64(eggs.Root)}
-		x.s = New(Config{Shard: shard, Group: g, Machine: g.machine, Version: func() uint32 { return wire.LinksVersion }})
+		x.s = New(Config{Shard: shard, Group: g, Machine: g.machine})
 		x.session = x.want(succeeds, &wire.Verb{Verb: &wire.Verb_OpenSession{OpenSession: &wire.OpenSession{}}}).
 			Results[0].GetSessionOpened().Session
 		linked := 0

@@ -118,7 +118,7 @@ func TestListChangesWhilePruning(t *testing.T) {
 // TestNoFirstDirInOldEntry: replicas of protocol 16 must store the same bytes.
 func TestNoFirstDirInOldEntry(t *testing.T) {
 	for version, want := range map[uint32]uint64{wire.MirrorsVersion - 1: 0, wire.MirrorsVersion: uint64(eggs.Root)} {
-		b := newBench(t)
+		b := newBenchAt(t, version)
 		r := b.request(symlinkVerb(uint64(eggs.Root), "a"))
 		reply := b.g.apply(encode(&wire.ShardEntry{Version: version, Request: r})).(*wire.ShardReply)
 		view := b.g.mem.View()
@@ -156,7 +156,7 @@ func (w *randomShard) checkChanges() {
 func TestMovedFileRecordsDirectory(t *testing.T) {
 	other := uint64(eggs.MakeInodeID(eggs.KindDirectory, 77))
 	for version, want := range map[uint32]uint64{wire.ManyFilesVersion - 1: uint64(eggs.Root), wire.ManyFilesVersion: other} {
-		b := newBench(t)
+		b := newBenchAt(t, version)
 		apply := func(v *wire.Verb) *wire.ShardReply {
 			return b.g.apply(encode(&wire.ShardEntry{Version: version, Request: b.request(v)})).(*wire.ShardReply)
 		}

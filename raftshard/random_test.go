@@ -111,7 +111,7 @@ func newRandomShard(t *rapid.T, key *auth.Key) *randomShard {
 func (w *randomShard) serve() {
 	w.s = New(Config{
 		Shard: w.shard, Group: w.g, Machine: w.g.machine, Blocks: w,
-		Clock: func() eggs.Time { return w.clock }, Version: w.version, Topology: w.topology,
+		Clock: func() eggs.Time { return w.clock }, Version: w.g.writeAt(w.version), Topology: w.topology,
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 	"eggsfs/wire"
 )
 
-// version returns the cluster's version, in which leaders write entries. It rises once and never falls, also when the
+// version returns the protocol of the entries. It rises once and never falls, also when the
 // clock goes back.
 func (w *randomShard) version() uint32 {
 	if w.clock > scriptT0+1e9 {

@@ -32,7 +32,6 @@ func (b *bench) attrOf(id uint64) *wire.Attr {
 // The leader chooses the time, once a day, and only within the sender's volume.
 func TestNoteReads(t *testing.T) {
 	b := newBench(t)
-	b.s.version = func() uint32 { return wire.ReadTimesVersion }
 	file := b.oldFile(t, "f")
 	before, now := b.attrOf(file), b.s.clock()
 	b.s.clock = func() eggs.Time { return now }
@@ -61,16 +60,11 @@ func TestNoteReads(t *testing.T) {
 	note(noteReadsRequest(file), eggs.Other, now)
 }
 
-// In a rolling upgrade a new leader logs no NoteReads. An old one logs any verb, and then all replicas must treat it as
-// the unknown verb that it is to the old ones.
+// A leader before protocol 22 logged any verb. In its entries, NoteReads must remain the unknown verb that it was.
 func TestNoteReadsBeforeItsProtocol(t *testing.T) {
 	const protocol = wire.ReadTimesVersion - 1
-	b := newBench(t)
-	b.s.version = func() uint32 { return protocol }
+	b := newBenchAt(t, protocol)
 	file := b.oldFile(t, "f")
-	if _, err := b.s.Do(t.Context(), noteReadsRequest(file)); eggs.KindOf(err) != eggs.Unavailable {
-		t.Errorf("the leader answers %v", err)
-	}
 	for _, inSession := range []bool{false, true} {
 		refusal := func(v *wire.Verb) string {
 			req := b.request(v)

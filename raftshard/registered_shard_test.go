@@ -38,15 +38,24 @@ type registeredShard struct {
 
 // inBubble runs a test, and checks the shard's invariants afterwards.
 func inBubble(t *testing.T, f func(x *registeredShard, a, b *registeredClient)) {
+	inBubbleAt(t, wire.MaxVersion, f)
+}
+
+// withLowLimit is inBubble with entries of the last protocol whose limit is wire.MaxRegistrations.
+func withLowLimit(t *testing.T, f func(x *registeredShard, a, b *registeredClient)) {
+	inBubbleAt(t, wire.ManyRegistrationsVersion-1, f)
+}
+
+func inBubbleAt(t *testing.T, protocol uint32, f func(x *registeredShard, a, b *registeredClient)) {
 	synctest.Test(t, func(t *testing.T) {
 		key, err := auth.NewKey()
 		require.NoError(t, err)
-		x := &registeredShard{t: t, version: wire.MaxVersion, made: 1, depose: func() {}}
+		x := &registeredShard{t: t, version: protocol, made: 1, depose: func() {}}
 		x.solo = newSoloGroup(NewMachine(eggs.Root.Shard(), key))
 		defer x.solo.mem.Close()
 		x.s = New(Config{
 			Shard: eggs.Root.Shard(), Group: x, Machine: x.solo.machine, Holders: x,
-			Version: func() uint32 { return x.version },
+			Version: x.solo.writeAt(func() uint32 { return x.version }),
 		})
 		x.elect()
 		defer func() { x.depose() }()
@@ -89,7 +98,7 @@ func (x *registeredShard) Propose(_ context.Context, data []byte) (any, error) {
 	if x.noMajority {
 		return nil, eggs.Indeterminate
 	}
-	return x.solo.apply(encode(e)), nil
+	return x.solo.apply(x.solo.backdate(encode(e))), nil
 }
 
 func (x *registeredShard) Read(context.Context) (statestore.View, error) {

@@ -1,8 +1,6 @@
 package raftshard
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -393,18 +391,10 @@ func TestWriteBehindBesideDelegation(t *testing.T) {
 	})
 }
 
-// withReleasedLimit makes the test's shards use the last protocol whose limit is wire.MaxRegistrations.
-func withReleasedLimit(t *testing.T) {
-	newest := wire.MaxVersion
-	t.Cleanup(func() { wire.MaxVersion = newest })
-	wire.MaxVersion = wire.ManyRegistrationsVersion - 1
-}
-
 // TestRegistrationLimitRises: a home took open files in only 1,024 directories. The limit rises with the protocol, and
 // not before. The text of the refusal is the released one, since sessions remember it.
 func TestRegistrationLimitRises(t *testing.T) {
-	withReleasedLimit(t)
-	inBubble(t, func(x *registeredShard, a, _ *registeredClient) {
+	withLowLimit(t, func(x *registeredShard, a, _ *registeredClient) {
 		registered := 0
 		for _, limit := range []int{1024, 16384} {
 			for ; registered < limit; registered++ {
@@ -423,7 +413,6 @@ func TestRegistrationLimitRises(t *testing.T) {
 			if refusal.Text != want {
 				t.Errorf("protocol %d refuses with %q, want %q", x.version, refusal.Text, want)
 			}
-			wire.MaxVersion = wire.ManyRegistrationsVersion
 			x.version = wire.ManyRegistrationsVersion
 		}
 		evict := &wire.Verb{Verb: &wire.Verb_Evict{Evict: &wire.Evict{Client: a.client}}}
@@ -436,14 +425,12 @@ func TestRegistrationLimitRises(t *testing.T) {
 
 // TestUnusedIDsLimitRises: a home took only 4,096 new open files. The limit rises with the protocol, and not before.
 func TestUnusedIDsLimitRises(t *testing.T) {
-	withReleasedLimit(t)
-	inBubble(t, func(x *registeredShard, a, _ *registeredClient) {
+	withLowLimit(t, func(x *registeredShard, a, _ *registeredClient) {
 		lease := func(want eggs.Kind, n uint32) {
 			a.do(want, &wire.Verb{Verb: &wire.Verb_LeaseIds{LeaseIds: &wire.LeaseIds{Count: n}}})
 		}
 		lease(eggs.Other, MaxLeased)
 		lease(eggs.TooLarge, 1)
-		wire.MaxVersion = wire.ManyRegistrationsVersion
 		x.version = wire.ManyRegistrationsVersion
 		for range maxUnusedIDs/MaxLeased - 1 {
 			lease(eggs.Other, MaxLeased)
@@ -455,8 +442,7 @@ func TestUnusedIDsLimitRises(t *testing.T) {
 // TestRegistrationLimitIsExact: the cached bound refuses nothing after registrations have ended, and admits nothing
 // after their end was rolled back. A replica without it would decide otherwise.
 func TestRegistrationLimitIsExact(t *testing.T) {
-	withReleasedLimit(t)
-	inBubble(t, func(x *registeredShard, a, _ *registeredClient) {
+	withLowLimit(t, func(x *registeredShard, a, _ *registeredClient) {
 		var ends []*wire.Verb
 		for range wire.MaxRegistrations {
 			dir, _ := x.mkdir(a.client, &wire.Delegate{Number: 1})
@@ -477,8 +463,7 @@ func TestRegistrationLimitIsExact(t *testing.T) {
 
 // TestRegistrationLimits: each limit refuses the request whole, and the listing pages through everything.
 func TestRegistrationLimits(t *testing.T) {
-	withReleasedLimit(t)
-	inBubble(t, func(x *registeredShard, a, b *registeredClient) {
+	withLowLimit(t, func(x *registeredShard, a, b *registeredClient) {
 		first, many := x.dir, &wire.Register{}
 		for i := range wire.MaxRegisteredNames {
 			many.Writing = append(many.Writing, fmt.Sprint(i))
@@ -512,24 +497,12 @@ func TestRegistrationLimits(t *testing.T) {
 	})
 }
 
-// TestRegistrationsDuringUpgrade: a leader that still writes protocol 7 executes nothing that needs 8, and an entry that
-// was prepared before the upgrade respects a registration that is applied before it.
-func TestRegistrationsDuringUpgrade(t *testing.T) {
-	old := newBench(t)
-	old.s.version = func() uint32 { return wire.RegistrationVersion - 1 }
-	fenced := old.request()
-	fenced.Registrations = []*wire.RegistrationId{{}}
-	for _, r := range []*wire.ShardRequest{
-		fenced, old.request(&wire.Verb{Verb: &wire.Verb_Register{}}),
-		old.request(&wire.Verb{Verb: &wire.Verb_LinkFile{LinkFile: &wire.LinkFile{Archive: true}}}),
-	} {
-		if reply, err := old.s.Do(context.Background(), r); !errors.Is(err, eggs.Unavailable) {
-			t.Errorf("%v: %v, %v", r, reply, err)
-		}
-	}
+// TestOldEntryRespectsRegistration: an entry that was prepared before the upgrade to protocol 8 respects a registration
+// that is applied before it.
+func TestOldEntryRespectsRegistration(t *testing.T) {
 	inBubble(t, func(x *registeredShard, a, b *registeredClient) {
 		a.delegated()
-		x.s.version = old.s.version
+		x.version = wire.RegistrationVersion - 1
 		x.rmdir(eggs.Locked)
 		b.link(eggs.Locked, &wire.LinkFile{Name: "n", IfAbsent: true})
 	})

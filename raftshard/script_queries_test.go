@@ -118,7 +118,7 @@ func (s *script) send(a *args, req *wire.ShardRequest, syms []string) string {
 		return "held"
 	}
 	if a.has("unchecked") { // as a released leader, which proposes what prepare refuses today
-		entry := &wire.ShardEntry{Clock: int64(s.it.clock()), Version: s.it.version(), Request: req}
+		entry := &wire.ShardEntry{Clock: int64(s.it.clock()), Version: s.version(), Request: req}
 		result, err := s.group.Propose(context.Background(), encode(entry))
 		if err != nil {
 			return "failed: " + err.Error()

@@ -126,7 +126,7 @@ func newScript(t *testing.T) *script {
 func (s *script) serve() {
 	s.it = New(Config{
 		Shard: s.shard, Group: s.group, Machine: s.group.machine, Blocks: s,
-		Clock: func() eggs.Time { return s.clock }, Version: s.version,
+		Clock: func() eggs.Time { return s.clock }, Version: s.group.writeAt(s.version),
 	})
 }
 
@@ -157,7 +157,7 @@ func (s *script) Choose(c BlockChoice) ([]eggs.DiskID, error) {
 // Retired says what the leader's facts say.
 func (s *script) Retired(d eggs.DiskID) bool { return slices.Contains(s.gone, d) }
 
-// version is the cluster's: the first, until a script says another, so that what it made of a state is
+// version is that of the entries: the first, until a script says another, so that what it made of a state is
 // seen to stay as it is.
 func (s *script) version() uint32 { return max(s.speaks, 1) }
 

@@ -26,7 +26,7 @@ func (firstDisks) Choose(c BlockChoice) (disks []eggs.DiskID, _ error) {
 // TestShapesFollowTopology: spans of an earlier version are indexed once after the upgrade, and again when a node gets
 // another failure domain. A restart or another leader continues that pass, and does not begin one.
 func TestShapesFollowTopology(t *testing.T) {
-	b := newBench(t) // its entries are of the oldest version
+	b := newBenchAt(t, wire.LargeClusterVersion-1)
 	version, facts := uint32(wire.LargeClusterVersion-1), &wire.Facts{}
 	for i := range uint64(4) { // disks 1 and 2 are on one node
 		facts.Disks = append(facts.Disks, &wire.DiskFact{Id: i + 1, Node: max(i, 1)})
@@ -36,7 +36,8 @@ func TestShapesFollowTopology(t *testing.T) {
 		b.g.mem.Reopen(b.g.machine)
 		b.s = New(Config{
 			Shard: b.shard, Group: b.g, Machine: b.g.machine, Blocks: firstDisks{},
-			Version: func() uint32 { return version }, Topology: func() safety.Topology { return safety.NewTopology(facts, nil) },
+			Version:  b.g.writeAt(func() uint32 { return version }),
+			Topology: func() safety.Topology { return safety.NewTopology(facts, nil) },
 		})
 	}
 	restart()
@@ -64,8 +65,10 @@ func TestShapesFollowTopology(t *testing.T) {
 			t.Errorf("%s: %d steps, %v, faults %v", when, n, b.s.Shapes(), faults)
 		}
 	}
-	expect("before the upgrade", 0, 0, 0)
-	version++
+	if shapes := b.s.Shapes().Shapes; len(shapes) > 0 {
+		t.Errorf("before the upgrade the shapes are %v", shapes)
+	}
+	version = wire.MaxVersion
 	expect("after the upgrade", spans, 2, 2)
 	restart()
 	expect("after a restart", 0, 2, 2)

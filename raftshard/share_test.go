@@ -63,7 +63,6 @@ func (b *bench) destroy(t *testing.T, name string) {
 // sharingShard has three versions of a file. The first two are deleted, and kept for the third.
 func sharingShard(t *testing.T) (b *bench, first, second, third uint64) {
 	b = newBench(t)
-	b.s.version = func() uint32 { return wire.SharingVersion }
 	first = b.compose(t, "1", textVerb(0, "aa"), textVerb(2, "bb"), textVerb(4, "cc"))
 	second = b.compose(t, "2", textVerb(0, "x"), shareVerb(1, first, 2, 2), shareVerb(3, first, 4, 2), textVerb(5, "y"))
 	third = b.compose(t, "3", shareVerb(0, second, 0, 3), textVerb(3, "z"), shareVerb(4, second, 5, 1))

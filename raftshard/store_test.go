@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/wire"
 )
 
 // soloGroup is a group of one, without a log.
@@ -17,6 +18,30 @@ type soloGroup struct {
 	keep    bool     // entries
 	follow  bool     // does not lead
 	held    *[]byte  // where the next entry goes instead of being applied
+
+	// protocol, if set, makes the log that of an earlier release. While it returns a protocol that no leader writes any
+	// more, proposed entries are applied as entries of that protocol.
+	protocol func() uint32
+}
+
+// writeAt makes the group's entries those of the protocol that version returns. It returns the Config.Version of the
+// leader, which prepares them at a protocol that it speaks.
+func (g *soloGroup) writeAt(version func() uint32) func() uint32 {
+	g.protocol = version
+	return func() uint32 { return max(version(), wire.MinVersion) }
+}
+
+// backdate returns a proposed entry as the log has it.
+func (g *soloGroup) backdate(data []byte) []byte {
+	if g.protocol == nil || g.protocol() >= wire.MinVersion {
+		return data
+	}
+	entry := &wire.ShardEntry{}
+	if err := entry.UnmarshalVT(data); err != nil {
+		panic(err)
+	}
+	entry.Version = g.protocol()
+	return encode(entry)
 }
 
 func newSoloGroup(m *Machine) *soloGroup {
@@ -27,6 +52,7 @@ func (g *soloGroup) Propose(_ context.Context, data []byte) (any, error) {
 	if g.follow {
 		return nil, &eggs.Error{Op: "raftgroup.Propose", Kind: eggs.NotLeader}
 	}
+	data = g.backdate(data)
 	if h := g.held; h != nil {
 		g.held = nil
 		*h = bytes.Clone(data)

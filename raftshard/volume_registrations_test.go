@@ -18,8 +18,7 @@ func (x *registeredShard) confined(client uint64) *registeredClient {
 
 // TestRegistrationsUnderBorrowedID: a confined key that uses another client's id exhausts only its own limit.
 func TestRegistrationsUnderBorrowedID(t *testing.T) {
-	withReleasedLimit(t)
-	inBubble(t, func(x *registeredShard, a, _ *registeredClient) {
+	withLowLimit(t, func(x *registeredShard, a, _ *registeredClient) {
 		tenant, outside := x.confined(a.client), x.dir
 		volume := tenant.confinement.Volume
 		for i := range wire.MaxRegistrations + 1 {

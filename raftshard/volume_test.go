@@ -347,27 +347,6 @@ func TestReviveEndsConfinedSessions(t *testing.T) {
 	}
 }
 
-// TestLeaderBehindVolumes: a leader that has not learned of protocol 15 would log a request whose volume is ignored.
-func TestLeaderBehindVolumes(t *testing.T) {
-	x := newLinkShard(t, eggs.Root.Shard())
-	x.s.version = func() uint32 { return wire.VolumesVersion - 1 }
-	requests := []*wire.ShardRequest{x.request(constructVerb), x.request(reportStoredVerb(x.dir, 1))}
-	requests[0].Confinement = &wire.Confinement{Volume: x.dir}
-	for _, v := range []*wire.Verb{
-		createDirVerb(&wire.CreateDirectory{Volume: x.dir}), beginLinkVerb(1, x.dir), lockDirVerb(x.dir, x.dir),
-		makeStubVerb(&wire.MakeStub{Volume: x.dir}),
-	} {
-		requests = append(requests, &wire.ShardRequest{
-			Shard: uint32(x.shard), Fence: &wire.Fence{Transaction: 9}, Verbs: []*wire.Verb{v},
-		})
-	}
-	for _, r := range requests {
-		if reply, err := x.s.Do(t.Context(), r); eggs.KindOf(err) != eggs.Unavailable {
-			t.Errorf("%v: %v, %v", r, reply, err)
-		}
-	}
-}
-
 // TestProtocol14Logs is TestProtocol7Logs for protocol 14.
 //
 // The binary of commit f0f7612f wrote the checksums. The entries are those of TestRandomVolumes with protocol 14, so

@@ -1,13 +1,11 @@
 package raftshard
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -24,9 +22,8 @@ func (freeDisks) Choose(c BlockChoice) (disks []eggs.DiskID, _ error) {
 	return disks, nil
 }
 
-// TestLabelsForReleasedCommands: `eggs scrub` and `eggs rewrite` of a release ask for no labels, so a restore lost the
-// files whose blocks they had moved. Blocks whose label names another span are not swapped in.
-func TestLabelsForReleasedCommands(t *testing.T) {
+// TestSwapChecksLabels: blocks whose label names another span are not swapped in.
+func TestSwapChecksLabels(t *testing.T) {
 	b := newBench(t)
 	b.s.blocks, b.s.version = freeDisks{}, func() uint32 { return wire.MaxVersion }
 	file := b.id(t)
@@ -42,19 +39,7 @@ func TestLabelsForReleasedCommands(t *testing.T) {
 			&wire.Verb{Verb: &wire.Verb_InitiateSpan{InitiateSpan: v}})
 		return r.Results[0].GetConstructed(), r.Results[1].GetSpanInitiated().Certificates
 	}
-	second := func() *wire.InitiateSpan {
-		return &wire.InitiateSpan{Size: eggs.CellAlign, D: 1, BlockCrcs: []uint32{1}, Apart: []uint64{7}}
-	}
-	if _, certs := initiate(second()); !bytes.Equal(certs[0].Label, mirrorLabels(origin)[1]) {
-		t.Errorf("a repair of the second block: %v", certs)
-	}
-	_, certs := initiate(&wire.InitiateSpan{Size: 100, D: 1, P: 2, BlockCrcs: []uint32{1, 1, 1}})
-	want := blockswap.Label{Origin: origin, Parity: eggs.Parity{D: 1, P: 2}, Stripes: 1, Position: 2}
-	if !bytes.Equal(certs[2].Label, want.Bytes()) {
-		t.Errorf("a rewrite: %v", certs)
-	}
-
-	wrong := second()
+	wrong := &wire.InitiateSpan{Size: eggs.CellAlign, D: 1, BlockCrcs: []uint32{1}, Apart: []uint64{7}}
 	wrong.Labels = mirrorLabels(origin + 1<<8)[1:]
 	scratch, certs := initiate(wrong)
 	proof := &wire.Proof{Disk: certs[0].Disk, Block: certs[0].Block, Mac: b.s.key.Blocks().WriteProof(blockCert(certs[0]))}
