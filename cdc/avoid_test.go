@@ -17,25 +17,23 @@ import (
 
 // New directories pass through all shards in turn, so a stopped shard made mkdir hang everywhere.
 func TestMkdirAvoidsLeaderlessShards(t *testing.T) {
-	for _, version := range []uint32{wire.AvoidShardsVersion - 1, wire.AvoidShardsVersion} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newWorldAt(t, newNamespace(), version)
-			first := eggs.InodeID(w.mkdir(root, "first")).Shard() // an inode is preallocated there now
-			avoided := func(s eggs.ShardID) bool { return s != eggs.Root.Shard() && s-first < 3 }
-			w.group.at().cdc.leaderless = avoided
-			in := 0
-			for i := range 4 * maxTogether {
-				if avoided(eggs.InodeID(w.mkdir(root, fmt.Sprint(i))).Shard()) {
-					in++
-				}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, newNamespace())
+		first := eggs.InodeID(w.mkdir(root, "first")).Shard() // an inode is preallocated there now
+		avoided := func(s eggs.ShardID) bool { return s != eggs.Root.Shard() && s-first < 3 }
+		w.group.at().cdc.leaderless = avoided
+		in := 0
+		for i := range 4 * maxTogether {
+			if avoided(eggs.InodeID(w.mkdir(root, fmt.Sprint(i))).Shard()) {
+				in++
 			}
-			if (in == 0) != (version >= wire.AvoidShardsVersion) { // older replicas would choose other ids
-				t.Errorf("version %d: %d directories are in those shards", version, in)
-			}
-			w.quiesce()
-			w.checkInvariants()
-		})
-	}
+		}
+		if in > 0 {
+			t.Errorf("%d directories are in those shards", in)
+		}
+		w.quiesce()
+		w.checkInvariants()
+	})
 	all := make([]byte, eggs.Shards)
 	for s := range all {
 		all[s] = byte(s)

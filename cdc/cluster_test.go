@@ -52,10 +52,11 @@ func onBoth(t *testing.T, name string, f func(t *testing.T, w *testCluster)) {
 
 func newWorld(t *testing.T, set shardSet) *testCluster { return newWorldAt(t, set, wire.MaxVersion) }
 
-// newWorldAt makes a cluster of that version.
+// newWorldAt makes a cluster whose coordinator has entries of that version: see fakeGroup.old.
 func newWorldAt(t *testing.T, set shardSet, version uint32) *testCluster {
 	w := &testCluster{t: t, network: &network{shardSet: set}, open: map[uint64]bool{}, sessions: map[uint64]uint64{}}
 	w.group = newCluster(t, 3, w.network, clock)
+	w.group.old = wire.NeedsMigration(version)
 	reply, err := w.try(&wire.CdcRequest{Op: &wire.CdcRequest_OpenSession{
 		OpenSession: &wire.OpenSession{Client: 7},
 	}})
@@ -65,6 +66,12 @@ func newWorldAt(t *testing.T, set shardSet, version uint32) *testCluster {
 	w.session = reply.Session
 	w.want(w.do(factNode(1, 0, &wire.NodeFact{Address: "a:1", Protocol: version})), eggs.Other)
 	return w
+}
+
+// migrate raises an old cluster to the newest protocol, as the first entry of this release does.
+func (w *testCluster) migrate() {
+	w.group.migrate()
+	w.want(w.do(factNode(1, 0, &wire.NodeFact{Address: "a:1", Protocol: wire.MaxVersion})), eggs.Other)
 }
 
 // inject makes one fault happen from now on, and no other. Step 1 is the next step.

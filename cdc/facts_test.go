@@ -48,6 +48,7 @@ func TestLifeOfNodes(t *testing.T) {
 	fresh.IfVersion = 5
 	const ok = eggs.Other
 	l := newLoneMachine(t)
+	l.version = wire.MigrationVersion - 1 // its entries leave the protocol to the nodes
 	s := l.open()
 	for i, row := range []factRow{
 		{"a wish before there is a cluster", factCluster(0, 3, 0), eggs.Invalid, 0},
@@ -151,6 +152,7 @@ func TestVersionRises(t *testing.T) {
 	}
 	const ok = eggs.Other
 	l := newLoneMachine(t)
+	l.version = wire.MigrationVersion - 1 // its entries leave the protocol to the nodes
 	s := l.open()
 	for i, row := range []struct {
 		what string

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/wire"
 )
 
 // memory is a statestore.Tx, Reader and View over a map.
@@ -126,6 +127,10 @@ type fakeGroup struct {
 	index    uint64
 	lose     func() error // the error of the next proposal, or nil; called before it is applied
 	work     sync.WaitGroup
+
+	// old makes the log that of an earlier release. While the cluster has a protocol that no leader writes any more,
+	// proposed entries are applied as entries of that protocol, and so do not migrate it.
+	old bool
 }
 
 // newCluster returns n replicas with a CDC each, and makes the first the leader.
@@ -215,6 +220,7 @@ func (r *replica) Propose(ctx context.Context, data []byte) (any, error) {
 	if eggs.KindOf(lost) == eggs.Unavailable {
 		return nil, lost
 	}
+	data = r.backdate(data)
 	g.index++
 	var result any
 	for _, x := range g.replicas {
@@ -226,4 +232,23 @@ func (r *replica) Propose(ctx context.Context, data []byte) (any, error) {
 		}
 	}
 	return result, lost
+}
+
+// backdate returns a proposed entry as the log has it. The caller holds g.mu.
+func (r *replica) backdate(data []byte) []byte {
+	protocol := r.machine.Facts().Protocol
+	if !r.g.old || !wire.NeedsMigration(protocol) {
+		return data
+	}
+	entry := &wire.CdcEntry{}
+	decode(data, entry)
+	entry.Version = protocol
+	return encode(entry)
+}
+
+// migrate lets the leader's next entry raise the protocol of an old cluster.
+func (g *fakeGroup) migrate() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.old = false
 }

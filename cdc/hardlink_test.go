@@ -187,13 +187,10 @@ func TestLinkAcrossUpgrade(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newLinkScene(newWorldAt(t, newRealShards(t), wire.ShortLinksVersion-1))
 			r, file := s.linkRequest(), s.file
-			if reply, err := s.try(s.number(s.shortRequest())); eggs.KindOf(err) != eggs.Unavailable {
-				t.Fatalf("a source before the upgrade: %v, %v", reply, err)
-			}
 			s.quiesce()
 			s.inject(fault{set: func(w *testCluster, step int) {
 				w.after = atStep(step, func() {
-					w.want(w.do(factNode(1, 0, &wire.NodeFact{Address: "a:1", Protocol: wire.ShortLinksVersion})), eggs.Other)
+					w.migrate()
 					w.group.lead(1)
 				}, errLost)
 			}}, step)
@@ -255,7 +252,7 @@ func TestEndedLinksOfTransactions(t *testing.T) {
 	}
 }
 
-// TestHardLinkValidation: malformed requests, and those for a cluster of protocol 13, begin no transaction.
+// TestHardLinkValidation: malformed requests begin no transaction.
 func TestHardLinkValidation(t *testing.T) {
 	file, anchor := uint64(eggs.MakeInodeID(eggs.KindFile, 1)), uint64(eggs.MakeAnchorID(1))
 	synctest.Test(t, func(t *testing.T) {
@@ -268,14 +265,6 @@ func TestHardLinkValidation(t *testing.T) {
 		w.want(w.do(mkdir(anchor, "d")), eggs.NotExist)
 		if n := w.steps(0); n != 0 {
 			t.Errorf("%d steps were sent", n)
-		}
-	})
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorldAt(t, newRealShards(t), wire.LinksVersion-1)
-		for _, r := range []*wire.CdcRequest{anchorFile(root, "a", file), addLink(root, "a", anchor)} {
-			if reply, err := w.try(w.number(r)); eggs.KindOf(err) != eggs.Unavailable {
-				t.Errorf("%v: %v, %v", r, reply, err)
-			}
 		}
 	})
 }

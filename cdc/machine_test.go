@@ -19,15 +19,17 @@ type loneMachine struct {
 	m     *Machine
 	state *memory
 	clock int64
+
+	version uint32 // of its entries
 }
 
 func newLoneMachine(t *testing.T) *loneMachine {
-	return &loneMachine{t: t, m: NewMachine(), state: newMemory(), clock: 1000}
+	return &loneMachine{t: t, m: NewMachine(), state: newMemory(), clock: 1000, version: wire.MaxVersion}
 }
 
 func (l *loneMachine) apply(e *wire.CdcEntry) applied {
 	l.clock++
-	e.Version, e.Clock = wire.MaxVersion, l.clock
+	e.Version, e.Clock = l.version, l.clock
 	got := l.m.Apply(l.state, statestore.Entry{Data: encode(e)})
 	l.state.commit()
 	if answers := got.([]applied); len(answers) > 0 {

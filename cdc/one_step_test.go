@@ -3,7 +3,6 @@ package cdc
 import (
 	"maps"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -164,7 +163,7 @@ func TestVersionRisesInTransaction(t *testing.T) {
 				w.quiesce()
 				h := blockSteps(w, func(r *wire.ShardRequest) bool { return r.GetFence().GetStep()>>8 == stageSecond })
 				reply := w.later(r)
-				w.want(w.do(factNode(1, 0, &wire.NodeFact{Address: "a:1", Protocol: wire.SmallFilesVersion})), eggs.Other)
+				w.migrate()
 				w.group.lead(1)
 				h.release()
 				time.Sleep(time.Second)
@@ -176,26 +175,6 @@ func TestVersionRisesInTransaction(t *testing.T) {
 			})
 		})
 	}
-}
-
-// TestShardLearnsVersionLate: a shard whose leader still writes the version before neither refuses a step of several
-// verbs, which it would remember, nor logs it.
-func TestShardLearnsVersionLate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var version atomic.Uint32
-		version.Store(wire.SmallFilesVersion - 1)
-		s := newRealShards(t).(*realShards)
-		s.version = version.Load
-		w := newWorld(t, s)
-		reply := w.later(movesFile(w))
-		time.Sleep(time.Second)
-		if answered(reply) {
-			t.Fatalf("answered %v", <-reply)
-		}
-		version.Store(wire.SmallFilesVersion)
-		w.want(<-reply, eggs.Other)
-		w.checkInvariants()
-	})
 }
 
 // TestRmdirTime: the answer to an rmdir has the parent's new mtime, which clients cache.

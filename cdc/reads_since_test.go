@@ -12,6 +12,7 @@ import (
 // again with a restore.
 func TestReadsSince(t *testing.T) {
 	l := newLoneMachine(t)
+	l.version = wire.ReadTimesVersion - 1
 	session, sequence := l.open(), uint64(0)
 	announce := func(node uint64, protocol uint32) int64 {
 		sequence++

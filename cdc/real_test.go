@@ -27,8 +27,6 @@ type realShards struct {
 	key    *auth.Key
 	shards map[eggs.ShardID]*realShard
 	made   atomic.Uint64 // files
-
-	version func() uint32
 }
 
 // realShard is a group of one.
@@ -48,7 +46,7 @@ var testKey = sync.OnceValues(auth.NewKey)
 func newRealShards(t *testing.T) shardSet {
 	key, err := testKey()
 	require.NoError(t, err)
-	return &realShards{key: key, shards: map[eggs.ShardID]*realShard{}, version: func() uint32 { return wire.MaxVersion }}
+	return &realShards{key: key, shards: map[eggs.ShardID]*realShard{}}
 }
 
 func (s *realShards) at(id eggs.ShardID) *realShard {
@@ -58,7 +56,8 @@ func (s *realShards) at(id eggs.ShardID) *realShard {
 		x := &realShard{id: id, state: newMemory(), machine: raftshard.NewMachine(id, s.key)}
 		s.shards[id] = x
 		x.shard = raftshard.New(raftshard.Config{
-			Shard: id, Group: x, Machine: x.machine, Key: s.key, Clock: clock, Version: s.version,
+			Shard: id, Group: x, Machine: x.machine, Key: s.key, Clock: clock,
+			Version: func() uint32 { return wire.MaxVersion },
 		})
 	}
 	return s.shards[id]

@@ -13,13 +13,13 @@ import (
 
 const someClient = 0xc1
 
-// withRegistrations runs f with real shards of the newest protocol, and of one without one-step transactions.
+// withRegistrations runs f with real shards: once with transactions of the newest protocol, and once with those of a
+// protocol without one-step transactions, which a migrated cluster may have to finish.
 func withRegistrations(t *testing.T, name string, f func(t *testing.T, w *testCluster, s *realShards)) {
 	for _, version := range []uint32{wire.RegistrationVersion, wire.MaxVersion} {
 		t.Run(fmt.Sprint(name, ", version ", version), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newRealShards(t).(*realShards)
-				s.version = func() uint32 { return version }
 				w := newWorldAt(t, s, version)
 				f(t, w, s)
 				w.checkInvariants()

@@ -3,8 +3,6 @@ package cdc
 import (
 	"strings"
 	"testing"
-
-	"eggsfs/wire"
 )
 
 // TestMonthlySchedule: the period follows the calendar. Users may have snapshots with its names: it neither prunes
@@ -27,14 +25,5 @@ func TestMonthlySchedule(t *testing.T) {
 		c.at(step[0])
 		c.runSchedules()
 		c.wantListed(strings.ReplaceAll("m20260101-0000 "+step[1], "m", "monthly-"))
-	}
-}
-
-// TestMonthlyNeedsProtocol: older replicas would refuse the entry, so the leader must not log it.
-func TestMonthlyNeedsProtocol(t *testing.T) {
-	r := scheduleSnapshots(root, every("daily", 1), every("monthly", 1))
-	before, after := checkProtocol(r, wire.MonthlyVersion-1), checkProtocol(r, wire.MonthlyVersion)
-	if before == nil || after != nil {
-		t.Errorf("before the upgrade: %v; after it: %v", before, after)
 	}
 }
