@@ -212,7 +212,7 @@
 // needs from LockEdge the shard fills in. Such a mkdir may claim a preallocated inode, but only for its id.
 //
 // The apply that begins the transaction records the choice, so a replay sends the same steps even if the cluster's
-// version has risen since (R1). A shard leader that still writes an earlier version answers Unavailable.
+// version has risen since (R1).
 //
 // # Registrations
 //
@@ -296,7 +296,8 @@
 //
 // Nobody sets the cluster's protocol version: whatever changes the facts also raises it to the newest one that every
 // member speaks, and a node that does not speak it is refused. All groups write their entries in it; see
-// wire/version.go.
+// wire/version.go. A cluster whose version no leader writes any more is raised by the first entry instead, at once
+// (old_data.go).
 //
 // The restricted keys are listed beside the facts, and are no part of them: whoever may use
 // files may see the facts, and not who else has a key. A key that is revoked stays so. When there are too many, the one
