@@ -3,39 +3,19 @@
 package charttest
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/wait"
 )
 
 // upgradeNodes returns the arguments of helm that install or upgrade a release without a driver.
 func upgradeNodes(release, chart string, overrides ...string) []string {
 	return slices.Concat([]string{"upgrade", "--install", release, chart, "--set=driver.enabled=false"},
 		values(overrides...))
-}
-
-// installAsReleased installs nodes with the probe and the annotations of release 0.3, until the test ends.
-func (s shell) installAsReleased(t *testing.T, release string) {
-	s.run(t, "helm", upgradeNodes(release, chart, "nodes.readiness=node")...)
-	t.Cleanup(func() { s.run(t, "helm", "uninstall", release) })
-	s.run(t, "kubectl", "annotate", "statefulset/eggsfs-"+release+"-node", "eggsfs/chart-")
-}
-
-// An image of release 0.3 ignores the probe's parameter and nodes.standby. Nothing said so.
-func testReleasedImage(t *testing.T, s shell) {
-	const message = "is the image of release 0.3"
-	s.installAsReleased(t, "old")
-	for range 2 { // the second upgrade finds a StatefulSet of this chart
-		if notes := s.run(t, "helm", upgradeNodes("old", chart)...); !strings.Contains(notes, message) {
-			t.Errorf("the notes have no warning:\n%s", notes)
-		}
-	}
-	s.refuse(t, message, upgradeNodes("old", chart, "nodes.standby=true")...)
-	notes := s.run(t, "helm", upgradeNodes("old", chart, "image.tag=new,nodes.standby=true")...)
-	if strings.Contains(notes, message) {
-		t.Errorf("the notes warn of a new image:\n%s", notes)
-	}
 }
 
 // To add a disk, the guide deletes the StatefulSet and keeps its pods. The next one did not select those of release
@@ -57,24 +37,40 @@ func testOrphanedPods(t *testing.T, s shell) {
 	selects("eggsfs/node-of")
 }
 
-// On Kubernetes 1.37, only the pods of release 0.4 get no rolling update. A copy of the
-// chart takes this server for such a release.
-func testNewerKubernetes(t *testing.T, s shell) {
-	const file = "newer/templates/check-upgrade.yaml"
-	newer := s.path("newer")
-	check(t, os.CopyFS(newer, os.DirFS(chart)))
-	text, err := os.ReadFile(s.path(file))
-	check(t, err)
-	s.write(t, file, strings.ReplaceAll(string(text), ">=1.37.0-0", ">=1.29.0-0"))
-
-	s.installAsReleased(t, "newer")
-	s.run(t, "helm", upgradeNodes("newer", newer, "image.tag=b")...)
-	s.run(t, "helm", upgradeNodes("newer", newer, "image.tag=a")...)
-	s.run(t, "kubectl", "run", "eggsfs-newer-node-1", "--image=none", "--override-type=strategic", `--overrides={"spec":
-		{"containers": [{"name": "eggsfs-newer-node-1",
-		"readinessProbe": {"httpGet": {"path": "/readyz?redundant", "port": 5000}}}]}}`)
-	for _, change := range []string{"image.tag=c", "image.tag=b,nodes.readiness=node"} {
-		s.refuse(t, "would stop all nodes at once", upgradeNodes("newer", newer, change)...)
+// The guide's values for a migration are accepted while no node is ready, when a rolling update is refused.
+func testMigration(t *testing.T, s shell) {
+	const set = "statefulset/eggsfs-old-node"
+	setAvailable := func(count int) {
+		s.run(t, "kubectl", "patch", set, "--subresource=status", "--type=merge", fmt.Sprintf(
+			`--patch={"status": {"replicas": 3, "readyReplicas": %d, "availableReplicas": %[1]d}}`, count))
 	}
-	s.run(t, "helm", upgradeNodes("newer", newer, "image.tag=c,nodes.updateStrategy=OnDelete")...)
+	variables := func() string {
+		return s.run(t, "kubectl", "get", set, "--output=jsonpath={..env[*].name}")
+	}
+	s.run(t, "helm", upgradeNodes("old", chart)...)
+	defer s.run(t, "helm", "uninstall", "old")
+	setAvailable(0)
+	wait.NoError(t, "the admission policy", func() error {
+		_, stderr, _ := s.try("", "kubectl", "set", "image", set, "node=new", "--dry-run=server")
+		if !strings.Contains(stderr, "not all nodes are ready") {
+			return fmt.Errorf("a rolling update was not refused: %s", stderr)
+		}
+		return nil
+	})
+
+	guide, err := os.ReadFile(repository + "/docs/guide/kubernetes.md")
+	check(t, err)
+	for _, m := range example.FindAllStringSubmatch(string(guide), -1) {
+		if m[1] == "values-migrate.yaml" {
+			s.run(t, "helm", append(upgradeNodes("old", chart, "image.tag=new"), "--values="+s.write(t, m[1], m[2]))...)
+		}
+	}
+	if got := variables(); !strings.Contains(got, "EGGS_MIGRATE") {
+		t.Errorf("the nodes have only the variables %s", got)
+	}
+	setAvailable(3)
+	s.run(t, "helm", upgradeNodes("old", chart, "image.tag=new")...)
+	if got := variables(); strings.Contains(got, "EGGS_MIGRATE") {
+		t.Errorf("after the migration, the nodes still have the variables %s", got)
+	}
 }

@@ -24,9 +24,8 @@ func TestWithServer(t *testing.T) {
 	t.Run("Pods", func(t *testing.T) { testPods(t, s, objects) })
 	t.Run("Flags", func(t *testing.T) { testFlags(t, objects) })
 	t.Run("Guides", func(t *testing.T) { testGuides(t, s) })
-	t.Run("ReleasedImage", func(t *testing.T) { testReleasedImage(t, s) })
 	t.Run("OrphanedPods", func(t *testing.T) { testOrphanedPods(t, s) })
-	t.Run("NewerKubernetes", func(t *testing.T) { testNewerKubernetes(t, s) })
+	t.Run("Migration", func(t *testing.T) { testMigration(t, s) })
 	t.Run("Upgrades", func(t *testing.T) { testUpgrades(t, s) })
 }
 

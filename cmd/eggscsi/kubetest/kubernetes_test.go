@@ -80,6 +80,6 @@ func TestKubernetes(t *testing.T) {
 		t.Run("deletion", testDeletion)
 		t.Run("no-keys", func(t *testing.T) { testNoKeys(t, keys, objects) })
 		t.Run("permissions", testPermissions)
-		t.Run("from-release", testUpgradeFromRelease) // last, since it replaces the cluster
+		t.Run("migration", testMigration) // last, since it replaces the cluster
 	})
 }

@@ -98,9 +98,14 @@ func upgradeCommand(flags ...string) []string {
 	return append([]string{"helm", "upgrade", release, chart, "--namespace=" + release, "--reuse-values"}, flags...)
 }
 
-func uninstallRelease(t *testing.T) {
+func awaitNoMounts(t *testing.T) {
 	t.Helper()
 	await(t, "the end of all mounts", fails("exit status 1", "grep", "fuse.eggsfs", "/proc/mounts"))
+}
+
+func uninstallRelease(t *testing.T) {
+	t.Helper()
+	awaitNoMounts(t)
 	run(t, "helm", "uninstall", release, "--namespace="+release)
 	await(t, "the end of the release's pods", prints("", "kubectl", "--namespace="+release, "get", "pods", "-oname"))
 }
@@ -113,6 +118,12 @@ func inNode(index int, command ...string) []string {
 // awaitRelease waits until all pods of the release are current and ready, and the cluster is healthy.
 func awaitRelease(t *testing.T) {
 	t.Helper()
+	awaitWorkloads(t)
+	await(t, "a healthy cluster", succeeds("eggs", "status", "--exit-code"))
+}
+
+func awaitWorkloads(t *testing.T) {
+	t.Helper()
 	n := namespace{t, release}
 	workloads := n.run(n.kubectl("get", "statefulsets,deployments,daemonsets", "-oname")...)
 	for workload := range strings.FieldsSeq(workloads) {
@@ -120,5 +131,4 @@ func awaitRelease(t *testing.T) {
 			n.run(n.kubectl("rollout", "status", workload, "--timeout="+limit.String())...)
 		}
 	}
-	await(t, "a healthy cluster", succeeds("eggs", "status", "--exit-code"))
 }

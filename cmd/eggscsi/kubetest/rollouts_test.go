@@ -13,9 +13,9 @@ import (
 
 const nodeSet = "statefulset/eggsfs-node"
 
-// checkRollout fails unless two nodes are running. With deletesUnready it also does what Kubernetes 1.37 does in a
-// rolling update: it deletes each outdated pod that is unready.
-func checkRollout(system namespace, deletesUnready bool) error {
+// checkRollout fails unless two nodes are running. It also does what Kubernetes 1.37 does in a rolling update: it
+// deletes each outdated pod that is unready.
+func checkRollout(system namespace) error {
 	const format = `--output=jsonpath={range .items[*]}{.metadata.name},{.spec.updateStrategy.type},` +
 		`{.status.updateRevision}{.metadata.labels.controller-revision-hash},{.metadata.deletionTimestamp},` +
 		`{.status.containerStatuses[0].state.running.startedAt},{.status.containerStatuses[0].ready} {end}`
@@ -28,7 +28,7 @@ func checkRollout(system namespace, deletesUnready bool) error {
 	for _, line := range lines[1:] {
 		fields := strings.Split(line, ",")
 		name, outdated, runs, ready := fields[0], fields[2] != set[2], fields[3] == "" && fields[4] != "", fields[5] == "true"
-		if runs && deletesUnready && set[1] == "RollingUpdate" && outdated && !ready {
+		if runs && set[1] == "RollingUpdate" && outdated && !ready {
 			_, err = try("", system.kubectl("delete", "pod", name, "--wait=false")...)
 		} else if runs {
 			running++
@@ -40,12 +40,12 @@ func checkRollout(system namespace, deletesUnready bool) error {
 	return err
 }
 
-// Restarts, upgrades from the chart of release 0.4, and rollbacks stop one node at a time, and a writer gets no error.
+// Restarts, upgrades and rollbacks stop one node at a time, and a writer gets no error.
 func testRollouts(t *testing.T) {
 	n, system := newNamespace(t, "rollouts"), namespace{t, release}
 	volume := n.claim(claim{name: "data"})
 	n.start(pod{name: "a", claim: "data", script: writer})
-	roll := func(deletesUnready bool, change func()) {
+	roll := func(change func()) {
 		t.Helper()
 		before := nodeProcess(t, nodePod(0))
 		ctx, stop := context.WithCancel(t.Context())
@@ -54,7 +54,7 @@ func testRollouts(t *testing.T) {
 		defer stop()
 		watcher.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(pollInterval) {
-				if err := checkRollout(system, deletesUnready); err != nil {
+				if err := checkRollout(system); err != nil {
 					t.Error(err)
 					return
 				}
@@ -66,19 +66,17 @@ func testRollouts(t *testing.T) {
 			t.Error("the node was not restarted")
 		}
 	}
-	helm := func(args ...string) { n.run(append([]string{"helm", "--namespace=" + release}, args...)...) }
-	roll(true, func() { helm("upgrade", release, released+"/chart-0.4", "--reuse-values") })
-	roll(false, func() { upgradeRelease(t) }) // on 1.37 the chart refuses this
-	roll(true, func() { helm("rollback", release) })
-	roll(true, func() { // and asks for this
-		n.run(upgradeCommand("--set=nodes.updateStrategy=OnDelete")...)
+	roll(func() { upgradeRelease(t, "--set=nodes.podLabels.update=rolling") })
+	roll(func() { n.run("helm", "rollback", release, "--namespace="+release) })
+	roll(func() {
+		n.run(upgradeCommand("--set=nodes.podLabels.update=manual,nodes.updateStrategy=OnDelete")...)
 		for i := range 3 {
 			n.run(system.kubectl("delete", "pod", nodePod(i))...)
 			await(t, "the new pod", prints("true", system.field("pod/"+nodePod(i), ".status.containerStatuses[0].ready")...))
 		}
 		upgradeRelease(t, "--set=nodes.updateStrategy=RollingUpdate")
 	})
-	roll(true, func() { n.run(system.kubectl("rollout", "restart", nodeSet)...) })
+	roll(func() { n.run(system.kubectl("rollout", "restart", nodeSet)...) })
 	n.checkNoErrors("a")
 	n.checkAcknowledged("a", volumeDir+volume)
 }

@@ -40,20 +40,6 @@ StatefulSet must select the pods that a deleted one has left.
 {{- end }}
 {{- end }}
 
-{{/*
-The nodes' image, if the chart of release 0.3 has installed it. A tag does not show the release, so an annotation
-remembers it.
-*/}}
-{{- define "eggsfs.outdatedImage" -}}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print (include "eggsfs.name" .) "-node") }}
-  {{- $old := dig "metadata" "annotations" "eggsfs/outdated-image" "" . }}
-  {{- if not (pick (.metadata.annotations | default dict) "eggsfs/rollout" "eggsfs/chart") }}
-    {{- $old = (first .spec.template.spec.containers).image }}
-  {{- end }}
-  {{- if eq $old (include "eggsfs.image" $ | fromYaml).image }}{{ $old }}{{ end }}
-{{- end }}
-{{- end }}
-
 {{/* A node's claims, as NAME=CLASS:SIZE,… */}}
 {{- define "eggsfs.claims" -}}
 data={{ .Values.nodes.data.storageClass }}:{{ .Values.nodes.data.size }}

@@ -17,27 +17,6 @@ Compares the values with the objects that exist, and rejects a change that would
       {{- fail (printf (print "nodes.replicas can't drop from %d to %d: "
         "drain and remove the last node, and lower it by one") (int .spec.replicas) (int $.Values.nodes.replicas)) }}
     {{- end }}
-    {{- /* The pods of release 0.4 are all unready while one restarts, and have no admission policy yet. */}}
-    {{- $specs := list .spec.template.spec }}
-    {{- range $i := until (int .spec.replicas) }}
-      {{- with lookup "v1" "Pod" $namespace (printf "%s-node-%d" $name $i) }}{{ $specs = append $specs .spec }}{{ end }}
-    {{- end }}
-    {{- $oldProbe := false }}
-    {{- range $specs }}
-      {{- $oldProbe = or $oldProbe (toJson (first .containers).readinessProbe | contains "?redundant") }}
-    {{- end }}
-    {{- if and $oldProbe (eq $.Values.nodes.updateStrategy "RollingUpdate") (ge (int .spec.replicas) 3) }}
-      {{- $advice := "set nodes.updateStrategy=OnDelete once, and see Upgrade in docs/guide/kubernetes.md" }}
-      {{- if semverCompare ">=1.37.0-0" $.Capabilities.KubeVersion.Version }}
-        {{- fail (print "on this Kubernetes, a rolling update from release 0.4 would stop all nodes at once: " $advice) }}
-      {{- else if lt (dig "status" "readyReplicas" 0 . | int) (int .spec.replicas) }}
-        {{- fail (print "the upgrade would stop a node while not all nodes are ready: see `eggs status`. "
-          "Roll a failed upgrade back, or " $advice) }}
-      {{- end }}
-    {{- end }}
-  {{- end }}
-  {{- with and .Values.nodes.standby (include "eggsfs.outdatedImage" .) }}
-    {{- fail (printf "%s is the image of release 0.3, which ignores nodes.standby: set image.tag to a newer one" .) }}
   {{- end }}
 {{- end }}
 

@@ -28,12 +28,10 @@ spec:
         (object.spec.template != oldObject.spec.template || oldObject.spec.updateStrategy.type == 'OnDelete')
     - name: unavailable
       expression: oldObject.spec.replicas - oldObject.status.?availableReplicas.orValue(0)
-    - name: toOldProbe # a rollback to release 0.4, whose pods are all unready while one is down
-      expression: object.spec.template.spec.containers[0].?readinessProbe.?httpGet.?path.orValue('').endsWith('?redundant')
     - name: stuck # at the first pod of an update, which the next one replaces first
       expression: >-
         oldObject.spec.updateStrategy.type != 'OnDelete' && oldObject.status.?updatedReplicas.orValue(0) == 1 &&
-        (variables.unavailable == 1 || variables.toOldProbe)
+        variables.unavailable == 1
     - name: empty
       expression: oldObject.status.?replicas.orValue(0) == 0
   validations:
