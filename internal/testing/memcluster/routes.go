@@ -12,7 +12,10 @@ import (
 func (w *World) Publish() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	r := &wire.Routes{Cluster: uint64(w.Cluster), Version: 1, Protocol: w.Protocol, LowSpace: w.routes.GetLowSpace()}
+	r := &wire.Routes{
+		Cluster: uint64(w.Cluster), Version: 1, LowSpace: w.routes.GetLowSpace(),
+		Protocol: max(w.Protocol, wire.MinVersion), // clients refuse a lower one
+	}
 	if w.routes != nil {
 		r.Version = w.routes.Version + 1
 	}

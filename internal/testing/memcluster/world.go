@@ -33,7 +33,8 @@ type Config struct {
 	Cluster eggs.ClusterID // 0: the same in all tests
 	Keys    *KeyCount      // counts the keys that the groups read and write; nil: nothing does
 	Class   uint8          // of all disks
-	// Protocol is the version that the cluster has switched to; 0: the newest.
+	// Protocol is the version that the cluster has switched to; 0: the newest. One below wire.MinVersion only makes the
+	// stored data of an earlier release: shards apply their entries at that version, but clients are not told of it.
 	Protocol uint32
 }
 
@@ -44,7 +45,7 @@ type World struct {
 	Cluster eggs.ClusterID
 	Nodes   []*Node
 	Network wire.Network
-	// Protocol is the version that the cluster has switched to.
+	// Protocol is as in Config.
 	Protocol uint32
 
 	ctx     context.Context
