@@ -12,10 +12,7 @@ import (
 func (w *World) Publish() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	r := &wire.Routes{
-		Cluster: uint64(w.Cluster), Version: 1, LowSpace: w.routes.GetLowSpace(),
-		Protocol: max(w.Protocol, wire.MinVersion), // clients refuse a lower one
-	}
+	r := &wire.Routes{Cluster: uint64(w.Cluster), Version: 1, Protocol: w.spoken(), LowSpace: w.routes.GetLowSpace()}
 	if w.routes != nil {
 		r.Version = w.routes.Version + 1
 	}

@@ -34,7 +34,8 @@ type Config struct {
 	Keys    *KeyCount      // counts the keys that the groups read and write; nil: nothing does
 	Class   uint8          // of all disks
 	// Protocol is the version that the cluster has switched to; 0: the newest. One below wire.MinVersion only makes the
-	// stored data of an earlier release: shards apply their entries at that version, but clients are not told of it.
+	// stored data of an earlier release: shards apply their entries at that version, while the coordinator and the
+	// clients use wire.MinVersion.
 	Protocol uint32
 }
 
@@ -147,7 +148,7 @@ func (w *World) enrol() {
 	}}
 	for _, n := range w.Nodes {
 		all = append(all, &wire.CdcRequest{Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
-			Node: &wire.NodeFact{Id: uint64(n.ID), Address: n.Addr, Protocol: w.Protocol},
+			Node: &wire.NodeFact{Id: uint64(n.ID), Address: n.Addr, Protocol: w.spoken()},
 		}}})
 	}
 	session := uint64(0)
@@ -160,6 +161,9 @@ func (w *World) enrol() {
 		session = max(session, reply.Session)
 	}
 }
+
+// spoken returns the version in the facts and the routes. The coordinator migrates a lower one, and clients refuse it.
+func (w *World) spoken() uint32 { return max(w.Protocol, wire.MinVersion) }
 
 func (w *World) close() {
 	w.cancel()
