@@ -47,7 +47,7 @@ func TestACLAndMode(t *testing.T) {
 	_, c := newCluster(t, memcluster.Config{Nodes: 1, Disks: 1})
 	for _, id := range []eggs.InodeID{put(t, c, eggs.Root, "f", nil), mkdir(t, c, eggs.Root, "d")} {
 		chmod := func(mode uint32) {
-			_, err := c.SetAttr(bg, id, client.SetAttr{Mode: &mode}) // a released client sends the same
+			_, err := c.SetAttr(bg, id, client.SetAttr{Mode: &mode})
 			must(t, err)
 		}
 		chmod(0o2000)

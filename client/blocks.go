@@ -20,7 +20,7 @@ func (c *Client) ListBlocks(ctx context.Context, d eggs.DiskID, after eggs.Block
 	return c.blocks.List(ctx, d, after, limit)
 }
 
-// BlockLabels returns those of some blocks of a disk, given by id and size, that have a label. It needs protocol 13.
+// BlockLabels returns those of some blocks of a disk, given by id and size, that have a label.
 func (c *Client) BlockLabels(ctx context.Context, d eggs.DiskID, blocks []*wire.BlockInfo) ([]*wire.BlockInfo, error) {
 	return c.blocks.Labels(ctx, d, blocks)
 }

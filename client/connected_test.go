@@ -8,8 +8,8 @@ import (
 	"eggsfs/wire"
 )
 
-// TestClientsOf: a client is listed once however many nodes it talks to. Released clients, which do not describe
-// themselves, are counted by the connections on which they watch the routes.
+// TestClientsOf: a client is listed once however many nodes it talks to. Programs before 0.2 do not describe
+// themselves, and are listed by address and key: a node of 0.9 admits them, and ok-to-stop must name them.
 func TestClientsOf(t *testing.T) {
 	mount := &wire.Process{Id: 1, Host: "h", Program: "eggsfuse", Pid: 7, MountPoint: []byte("/mnt")}
 	got := clientsOf([]*wire.ClientConnection{
@@ -22,9 +22,9 @@ func TestClientsOf(t *testing.T) {
 		{Address: "a:4", Since: 4, Key: 0xab, KeyName: "ci", Role: "reader"},
 	}, 2)
 	want := []ConnectedClient{
-		{Address: "a", Since: 1, LastRequest: 4, Count: 2},
-		{Address: "a", KeyID: "00000000000000ab", KeyName: "ci", Role: "reader", Since: 4, Count: 1},
-		{Address: "b", Host: "h", Program: "eggsfuse", PID: 7, MountPoint: "/mnt", Since: 3, LastRequest: 9, Count: 1},
+		{Address: "a", Since: 1, LastRequest: 4},
+		{Address: "a", KeyID: "00000000000000ab", KeyName: "ci", Role: "reader", Since: 4},
+		{Address: "b", Host: "h", Program: "eggsfuse", PID: 7, MountPoint: "/mnt", Since: 3, LastRequest: 9},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)

@@ -348,7 +348,6 @@ func (c *Client) Exchange(ctx context.Context, dir eggs.InodeID, a, b string) er
 
 // Replace renames a file within its directory, provided that the name to still refers to the file old. The shard checks
 // and renames in one step: Kind Conflict if to refers to another file or to none, NotExist if from does not exist.
-// Clusters before protocol version 4 ignore the condition.
 func (c *Client) Replace(ctx context.Context, dir eggs.InodeID, from, to string, old eggs.InodeID) error {
 	return c.renameIn(ctx, "Replace", &wire.Rename{Dir: uint64(dir), From: from, To: to, Replaces: uint64(old)})
 }

@@ -9,6 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -86,18 +87,18 @@ func TestHomeKeepsItsShard(t *testing.T) {
 // TestMkdirsLeaveRegistrations: a burst of mkdirs in a home does not use up the client's registrations in that shard,
 // for which its next create would have to wait.
 func TestMkdirsLeaveRegistrations(t *testing.T) {
-	defer func(v uint32) { wire.MaxVersion = v }(wire.MaxVersion)
-	wire.MaxVersion = wire.ManyRegistrationsVersion - 1 // its limit is wire.MaxRegistrations
+	needs.Time(t)
+	limit := wire.RegistrationLimit(wire.MaxVersion)
 	bubble.Run(t, func(t *testing.T) {
 		w, admin := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		setShards(t, admin, eggs.Root, true)
 		home := mkdir(t, admin, eggs.Root, "anna")
 		c := w.ClientWith(client.Options{Lease: true})
-		shardsOfNew(t, c, home, "", wire.MaxRegistrations)
+		shardsOfNew(t, c, home, "", limit)
 		all, err := admin.Registrations(bg, 0, c.ID())
 		must(t, err)
-		if n := len(all); n < wire.MaxRegistrations/4 || n > wire.MaxRegistrations*3/4 {
-			t.Errorf("the client has %d of %d registrations", n, wire.MaxRegistrations)
+		if n := len(all); n < limit/4 || n > limit*3/4 {
+			t.Errorf("the client has %d of %d registrations", n, limit)
 		}
 	})
 }
@@ -180,14 +181,5 @@ func TestLinksInHome(t *testing.T) {
 			}
 		})
 		commitsOf("its removal", 1.5, func() { memcluster.Empty(t, c, env) })
-	})
-}
-
-// TestShardsPolicyNeedsProtocol: replicas that don't know it would choose other ids.
-func TestShardsPolicyNeedsProtocol(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		_, c := newCluster(t, memcluster.Config{Network: inMemory(t), Protocol: wire.HomesVersion - 1})
-		err := c.SetPolicy(bg, eggs.Root, &wire.Policies{Shards: &wire.ShardsPolicy{PerSubdirectory: true}}, 0)
-		wantKind(t, err, eggs.Version)
 	})
 }

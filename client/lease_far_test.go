@@ -31,11 +31,7 @@ func dirApart(t *testing.T, c client.API, parent, other eggs.InodeID) eggs.Inode
 func TestRandomFarFiles(t *testing.T) {
 	for s := range seed.Runs(t, 6) {
 		bubble.Run(t, func(t *testing.T) {
-			cfg := memcluster.Config{Network: inMemory(t)}
-			if s%6 == 0 {
-				cfg.Protocol = wire.FileLeasesVersion - 1
-			}
-			randomFarFiles(t, memcluster.New(t, cfg), rand.New(rand.NewPCG(s, 1)))
+			randomFarFiles(t, memcluster.New(t, memcluster.Config{Network: inMemory(t)}), rand.New(rand.NewPCG(s, 1)))
 		})
 	}
 }

@@ -325,7 +325,7 @@ func (o *localChange) endTransaction(r *wire.CdcRequest, reply *wire.CdcReply, e
 	added := uint64(1)
 	after := func(dir Attr) *Attr {
 		switch changed := eggs.Time(reply.Time); {
-		case changed == 0: // an older coordinator
+		case changed == 0: // the reply has no time
 			return nil
 		case changed > dir.orderTime():
 			dir.Mtime, dir.Ctime, dir.ofDir.committedCtime = changed, changed, 0

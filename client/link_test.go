@@ -192,16 +192,6 @@ func TestLinkRefusals(t *testing.T) {
 	memcluster.Check(t, c)
 }
 
-// TestLinkWhileUpgrading: a node of an earlier version does not know the verbs.
-func TestLinkWhileUpgrading(t *testing.T) {
-	defer func(v uint32) { wire.MaxVersion = v }(wire.MaxVersion)
-	wire.MaxVersion = wire.LinksVersion - 1
-	_, c := newCluster(t, memcluster.Config{})
-	put(t, c, eggs.Root, "a", nil)
-	_, err := c.Link(bg, eggs.Root, "a", eggs.Root, "b")
-	wantKind(t, err, eggs.Version)
-}
-
 // TestLinksAreCached: a second listing of links, and a second lookup of each, costs no request.
 func TestLinksAreCached(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {

@@ -49,24 +49,6 @@ func TestChangeable(t *testing.T) {
 	check(b, true)
 }
 
-// TestChangeableWhileUpgrading: a node of an earlier version would ignore the policy, and say that it is set.
-func TestChangeableWhileUpgrading(t *testing.T) {
-	defer func(v uint32) { wire.MaxVersion = v }(wire.MaxVersion)
-	wire.MaxVersion = 5
-	c := memcluster.New(t, memcluster.Config{}).Client()
-	for _, x := range []struct {
-		p     *wire.Policies
-		clear uint32
-	}{{&wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}, 0}, {nil, 16}} {
-		if err := c.SetPolicy(bg, eggs.Root, x.p, x.clear); eggs.KindOf(err) != eggs.Version {
-			t.Errorf("%v, %d: %v", x.p, x.clear, err)
-		}
-	}
-	if err := c.SetPolicy(bg, eggs.Root, inline(5), 0); err != nil {
-		t.Error(err)
-	}
-}
-
 // TestFreshPolicies: a mount need not refuse a change for seconds after somebody has allowed it.
 func TestFreshPolicies(t *testing.T) {
 	w, c := newCluster(t, memcluster.Config{})

@@ -95,7 +95,6 @@ func TestReadTimesByCaller(t *testing.T) {
 	type use func(t *testing.T, c *client.Client, a *client.Attr)
 	read := func(t *testing.T, c *client.Client, a *client.Attr) { get(t, c, a.ID) }
 	for name, x := range map[string]struct {
-		protocol uint32
 		options  client.Options
 		use      use
 		recorded bool
@@ -103,7 +102,6 @@ func TestReadTimesByCaller(t *testing.T) {
 		"a read":       {use: read, recorded: true},
 		"write-behind": {options: client.Options{WriteBehind: true}, use: read, recorded: true},
 		"noatime":      {options: client.Options{NoAtime: true}, use: read},
-		"old cluster":  {protocol: wire.ReadTimesVersion - 1, use: read},
 		"a past time":  {use: func(t *testing.T, c *client.Client, a *client.Attr) { get(t, c.At(a.Ctime), a.ID) }},
 		"a snapshot": {use: func(t *testing.T, c *client.Client, a *client.Attr) {
 			s, err := c.MakeSnapshot(t.Context(), eggs.Root, "s", client.SnapshotOptions{})
@@ -117,7 +115,7 @@ func TestReadTimesByCaller(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, c := newCluster(t, memcluster.Config{Nodes: 1, Disks: 1, Protocol: x.protocol})
+			w, c := newCluster(t, memcluster.Config{Nodes: 1, Disks: 1})
 			a, err := c.Stat(t.Context(), putUnread(t, c, eggs.Root, "f"))
 			must(t, err)
 			short := w.ClientWith(x.options)

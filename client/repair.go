@@ -23,7 +23,6 @@ type BlockSpan struct {
 	Want   eggs.Parity         // what its policy wanted, when the span is narrower; otherwise zero
 	Blocks []*wire.Certificate // the read certificate of each block: disk, id, size in bytes, checksum
 
-	// Since protocol 7.
 	Damaged     []uint64 // ids of the blocks that are known to be missing or corrupt
 	Provisional bool     // its parity may be the default of a small cluster
 
@@ -46,7 +45,7 @@ func (b *BlockSpan) BlockIDs() []uint64 {
 
 // BlockSpans lists spans of a file from offset on, without inline ones. next is the offset of the next page, or 0 at
 // the end. Kind NotExist when the file is gone, Permission while it is being destroyed. Of a file under
-// construction it lists the certified spans, from protocol 26 on and for the cluster key; otherwise Kind Permission.
+// construction it lists the certified spans for the cluster key; otherwise Kind Permission.
 func (c *Client) BlockSpans(ctx context.Context, id eggs.InodeID, offset int64) (
 	spans []*BlockSpan, next int64, err error,
 ) {
@@ -124,7 +123,7 @@ func (c *Client) ReplaceBlocks(ctx context.Context, b *BlockSpan, blocks map[int
 	return fail("ReplaceBlocks", b.File, "", c.replaceBlocks(ctx, b, blocks, nil, avoid))
 }
 
-// ReplaceBlocksOn is ReplaceBlocks with a disk for each block, in the order of their positions. It needs protocol 10.
+// ReplaceBlocksOn is ReplaceBlocks with a disk for each block, in the order of their positions.
 // Kind NoSpace if the shard refuses these disks.
 func (c *Client) ReplaceBlocksOn(ctx context.Context, b *BlockSpan, blocks map[int][]byte, disks []eggs.DiskID) error {
 	if len(disks) != len(blocks) {
@@ -186,7 +185,7 @@ func (c *Client) swapBlocks(
 }
 
 // RequestReplacement has a node replace blocks of a span, and waits until it answers, stops responding or ctx ends. It
-// does not retry. It needs protocol 10. Kinds as for wire.Conn.Call; the node's own failure is in the reply.
+// does not retry. Kinds as for wire.Conn.Call; the node's own failure is in the reply.
 func (c *Client) RequestReplacement(ctx context.Context, node eggs.NodeID, r *wire.ReplaceBlocks) (
 	*wire.ReplaceBlocksReply, error,
 ) {

@@ -36,45 +36,6 @@ func (x *writeBehindTest) wantFree(dir eggs.InodeID, name string) {
 	w.Abort()
 }
 
-// oldRouter shows a cluster as one before protocol 8.
-type oldRouter struct{ routes *wire.Routes }
-
-func (r oldRouter) Routes() *wire.Routes   { return r.routes }
-func (oldRouter) Changed() <-chan struct{} { return nil }
-
-// sessionClient returns a client that reserves names in its session, as those before protocol 8 do.
-func (x *writeBehindTest) sessionClient(writeBehind bool) *client.Client {
-	x.Helper()
-	now := x.w.Routes()
-	c, err := client.New(client.Options{
-		Router: oldRouter{&wire.Routes{
-			Cluster: now.Cluster, Version: now.Version, Nodes: now.Nodes, Leaders: now.Leaders, Terms: now.Terms,
-			Disks: now.Disks,
-		}},
-		Key: x.w.Key, Network: x.w.Network, WriteBehind: writeBehind,
-	})
-	x.ok(err)
-	x.Cleanup(func() { _ = c.Close() })
-	_, err = c.SetLocks(bg, x.dir, "db", client.Flock, []client.LockRange{wholeFile})
-	wantKind(x.T, err, eggs.Unsupported)
-	return c
-}
-
-// bothProtocols runs a test with names that are reserved in registrations, and with names reserved in sessions.
-func bothProtocols(t *testing.T, test func(*testing.T, *writeBehindTest)) {
-	t.Run("registrations", func(t *testing.T) {
-		bubble.Run(t, func(t *testing.T) { test(t, newWriteBehindTest(t)) })
-	})
-	t.Run("sessions", func(t *testing.T) {
-		bubble.Run(t, func(t *testing.T) {
-			x := newWriteBehindTest(t)
-			x.ok(x.wb.Close())
-			x.wb = x.sessionClient(true)
-			test(t, x)
-		})
-	})
-}
-
 // TestExclusiveOutlivesLease: a client that has a directory to itself stalls right after an exclusive create, and loses
 // its lease. No other client gets the name.
 func TestExclusiveOutlivesLease(t *testing.T) {
@@ -118,38 +79,20 @@ func TestNoReplaceIsSynchronous(t *testing.T) {
 // TestWriteBehindBesideReservation: a client does not write behind in a directory in which another one has reserved a
 // name, since the shard would refuse a change that has been acknowledged.
 func TestWriteBehindBesideReservation(t *testing.T) {
-	for name, newClient := range map[string]func(*writeBehindTest) *client.Client{
-		"registration": func(x *writeBehindTest) *client.Client { return x.w.Client() },
-		"session":      func(x *writeBehindTest) *client.Client { return x.sessionClient(false) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			bubble.Run(t, func(t *testing.T) {
-				x := newWriteBehindTest(t)
-				_, err := newClient(x).Create(bg, x.dir, "lock", exclusively)
-				x.ok(err)
-				x.put("lock")
-				x.ok(x.wb.Sync(bg))
-				x.wantDeferred(0)
-			})
-		})
-	}
-}
-
-// TestSessionReservation: of two clients that reserve names in their sessions, only one gets a name.
-func TestSessionReservation(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		x := newWriteBehindTest(t)
-		w, err := x.sessionClient(false).Create(bg, x.dir, "lock", exclusively)
+		_, err := x.w.Client().Create(bg, x.dir, "lock", exclusively)
 		x.ok(err)
-		_, err = x.sessionClient(false).Create(bg, x.dir, "lock", exclusively)
-		wantKind(t, err, eggs.Exist)
-		mustClose(t, w)
+		x.put("lock")
+		x.ok(x.wb.Sync(bg))
+		x.wantDeferred(0)
 	})
 }
 
 // TestReserveAfterAbort: Abort releases a name in the background. The same client can reserve it again at once.
 func TestReserveAfterAbort(t *testing.T) {
-	bothProtocols(t, func(t *testing.T, x *writeBehindTest) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newWriteBehindTest(t)
 		for range 20 {
 			x.create("lock", exclusively).Abort()
 		}
@@ -160,7 +103,8 @@ func TestReserveAfterAbort(t *testing.T) {
 
 // TestCloseReleasesNames: the names of a client's open and aborted files are free when its Close has returned.
 func TestCloseReleasesNames(t *testing.T) {
-	bothProtocols(t, func(t *testing.T, x *writeBehindTest) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newWriteBehindTest(t)
 		x.create("open", exclusively)
 		x.create("aborted", exclusively).Abort()
 		x.ok(x.wb.Close())
@@ -172,7 +116,8 @@ func TestCloseReleasesNames(t *testing.T) {
 // TestContinuedReservation: a reservation passes from writer to writer without a gap, also when the client has begun
 // another session.
 func TestContinuedReservation(t *testing.T) {
-	bothProtocols(t, func(t *testing.T, x *writeBehindTest) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newWriteBehindTest(t)
 		first := x.create("lock", exclusively)
 		x.wb.RetireSession(x.dir.Shard().Group())
 		x.create("lock", client.CreateOptions{Continues: first}).Abort()
@@ -190,7 +135,8 @@ func TestContinuedReservation(t *testing.T) {
 
 // TestMovedReservation: a writer reserves another name, in its own directory or in another one.
 func TestMovedReservation(t *testing.T) {
-	bothProtocols(t, func(t *testing.T, x *writeBehindTest) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newWriteBehindTest(t)
 		elsewhere := memcluster.Mkdir(t, x.other, eggs.Root, "elsewhere")
 		_, err := x.other.Create(bg, x.dir, "taken", exclusively)
 		x.ok(err)
@@ -212,8 +158,8 @@ func TestMovedReservation(t *testing.T) {
 	})
 }
 
-// TestLinkOfReleasedClient: a released client may have reserved a name without asking, under the lease of a released
-// leader. The shard refuses its file if the name has been used since.
+// TestLinkOfReleasedClient: the shard refuses a link with FreeSince if the name has been used since. The gateway sends
+// such links, and the logs of earlier releases have them for names that were reserved without asking.
 func TestLinkOfReleasedClient(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		x := newWriteBehindTest(t)

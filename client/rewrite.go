@@ -55,13 +55,13 @@ type RewriteOptions struct {
 	// Chosen is called with the disks of each attempt, before they are written to. It may be nil.
 	Chosen func([]eggs.DiskID)
 	// ReferencesEver is that of the span's wire.Extent, if the target suits every file that shares spans of its holder.
-	// Without it, a shared span can only gain parity: Kind Invalid. It needs protocol 13.
+	// Without it, a shared span can only gain parity: Kind Invalid.
 	ReferencesEver uint64
 }
 
 // Rewrite writes a span in the layout t, with at most perDomain blocks in one failure domain, and exchanges all its
 // blocks in one step if it still has those that b lists. The bytes are verified against the span's checksum. Open
-// readers find the new blocks, and the garbage collector erases the old ones. It needs protocol 7.
+// readers find the new blocks, and the garbage collector erases the old ones.
 //
 // The span never becomes narrower than t: Kind NoSpace when the writable disks are too few, or in too few domains.
 // Conflict when the span or its file has changed meanwhile, Corrupt or Unavailable when it can't be read.
@@ -90,7 +90,7 @@ func (c *Client) RewriteWith(ctx context.Context, b *BlockSpan, t SpanTarget, o 
 }
 
 // Relabel records that a span satisfies the policy behind t with the blocks that it has: it is no longer narrow, and
-// provisional only if t is the default. It needs protocol 7. Kind Conflict as for Rewrite.
+// provisional only if t is the default. Kind Conflict as for Rewrite.
 func (c *Client) Relabel(ctx context.Context, b *BlockSpan, t SpanTarget) error {
 	return c.RelabelWith(ctx, b, t, RewriteOptions{})
 }

@@ -35,7 +35,7 @@ type ClusterStatus struct {
 	Silent   []eggs.NodeID // did not respond
 	Problems []*wire.Problem
 	Health   string // healthy, degraded or unavailable
-	// Safety counts the files that are lost or less safe than they should be. It is nil below protocol 7.
+	// Safety counts the files that are lost or less safe than they should be. It is nil if no node has the facts.
 	Safety *wire.Safety
 	// Notes are warnings that don't affect Health, such as which failures the cluster is too small to survive.
 	Notes []string
@@ -178,8 +178,7 @@ func (c *Client) collectStatus(ctx context.Context) (*health.Input, error) {
 	return s, nil
 }
 
-// Hosts returns the host names of the nodes. A node that does not respond has the name that it last recorded. Nodes
-// older than protocol 7 have none.
+// Hosts returns the host names of the nodes. A node that does not respond has the name that it last recorded.
 func (s *ClusterStatus) Hosts() map[eggs.NodeID]string {
 	hosts, version := map[eggs.NodeID]string{}, uint64(0)
 	for _, n := range s.Nodes {

@@ -172,22 +172,6 @@ func TestVolumeLifecycle(t *testing.T) {
 	}
 }
 
-// TestVolumesWhileUpgrading: a node of an earlier version would ignore the new fields, and make a plain directory.
-func TestVolumesWhileUpgrading(t *testing.T) {
-	defer func(v uint32) { wire.MaxVersion = v }(wire.MaxVersion)
-	wire.MaxVersion = wire.VolumesVersion - 1
-	_, c := newCluster(t, memcluster.Config{})
-	dir := mkdir(t, c, eggs.Root, "d")
-	_, err := c.MakeVolume(bg, eggs.Root, "v", client.CreateOptions{}, nil)
-	wantKind(t, err, eggs.Version)
-	_, err = c.MakeVolumeKey(bg, dir, "client", "k", filepath.Join(t.TempDir(), "key"))
-	wantKind(t, err, eggs.Version)
-	_, err = c.Volumes(bg)
-	wantKind(t, err, eggs.Version)
-	wantKind(t, c.RemoveVolume(bg, eggs.Root, "d"), eggs.Version)
-	wantKind(t, c.SetPolicy(bg, dir, &wire.Policies{Stored: &wire.StoredPolicy{MaxBytes: 1}}, 0), eggs.Version)
-}
-
 // TestStoredLimit: the client refuses what exceeds the limit stored at Write, and names the limit. Removing, restoring
 // and copying with shared spans store nothing, and work.
 func TestStoredLimit(t *testing.T) {

@@ -183,10 +183,10 @@ func TestWriteBehindLockedName(t *testing.T) {
 // TestManyPendingFiles: one shard is unavailable, which delays all batches. Meanwhile another shard gets more files
 // than a session may have unused ids.
 func TestManyPendingFiles(t *testing.T) {
-	defer func(v uint32) { wire.MaxVersion = v }(wire.MaxVersion)
-	wire.MaxVersion = wire.ManyRegistrationsVersion - 1 // its limit is 4,096
 	bubble.Run(t, func(t *testing.T) {
-		x := newWriteBehindTest(t)
+		// Entries of that version have the limit 4,096, which is quicker to reach.
+		lowLimit := memcluster.Config{Network: inMemory(t), Protocol: wire.ManyRegistrationsVersion - 1}
+		x := newWriteBehindTestOn(t, memcluster.New(t, lowLimit))
 		stuck := x.dir
 		for stuck.Shard() == x.dir.Shard() {
 			stuck = mkdir(t, x.wb, eggs.Root, fmt.Sprint("stuck", stuck))

@@ -25,7 +25,10 @@ type writeBehindTest struct {
 }
 
 func newWriteBehindTest(t *testing.T) *writeBehindTest {
-	w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+	return newWriteBehindTestOn(t, memcluster.New(t, memcluster.Config{Network: inMemory(t)}))
+}
+
+func newWriteBehindTestOn(t *testing.T, w *memcluster.World) *writeBehindTest {
 	x := &writeBehindTest{T: t, w: w, other: w.ClientWith(client.Options{Lease: true})}
 	x.wb = w.ClientWith(client.Options{Lease: true, WriteBehind: true, Timeout: 5 * time.Second})
 	x.dir = mkdir(t, x.wb, eggs.Root, "dir")

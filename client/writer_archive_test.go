@@ -224,10 +224,11 @@ func TestRefusedWriteBehindIsArchived(t *testing.T) {
 	})
 }
 
-// TestArchiveAfterRefusedClose: the bytes of a file whose link is refused become an unfinished version, also below
-// protocol 8, where Archive links the file and takes that back. The name keeps its target, or stays absent.
+// TestArchiveAfterRefusedClose: the bytes of a file whose link is refused become an unfinished version. The name keeps
+// its target, or stays absent.
 func TestArchiveAfterRefusedClose(t *testing.T) {
-	bothProtocols(t, func(t *testing.T, x *writeBehindTest) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newWriteBehindTest(t)
 		for _, size := range []int{4, 100_000, 5 << 20} {
 			for _, removed := range []bool{false, true} {
 				name, want := fmt.Sprint("f", size, removed), content(size)

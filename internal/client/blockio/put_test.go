@@ -35,10 +35,9 @@ type putRig struct {
 
 const requestTime = 10 * time.Millisecond
 
-func runPuts(t *testing.T, protocol uint32, test func(r *putRig)) {
+func runPuts(t *testing.T, test func(r *putRig)) {
 	bubble.Run(t, func(t *testing.T) {
 		r, router := &putRig{T: t, errs: map[uint64]error{}}, &fixedRouter{}
-		router.routes.Protocol = protocol
 		router.routes.Nodes = []*wire.RouteNode{{Id: 1, Alive: true, Address: "node:1"}}
 		router.routes.Disks = []*wire.RouteDisk{{Id: 1, Node: 1}}
 		r.c = New(Config{
@@ -140,17 +139,10 @@ func (r *putRig) want(failed map[uint64]eggs.Kind, sizes map[int]int) {
 }
 
 func TestWaitingPutsShareARequest(t *testing.T) {
-	runPuts(t, wire.JoinedPutsVersion, func(r *putRig) {
+	runPuts(t, func(r *putRig) {
 		r.stale = 4
 		r.start(r.Context(), 1, 7, 1)
 		r.want(map[uint64]eggs.Kind{4: eggs.Stale}, map[int]int{1: 2, 5: 1})
-	})
-}
-
-func TestPutsOfOlderCluster(t *testing.T) {
-	runPuts(t, wire.JoinedPutsVersion-1, func(r *putRig) {
-		r.start(r.Context(), 1, 7, 1)
-		r.want(nil, map[int]int{1: 7})
 	})
 }
 
@@ -166,7 +158,7 @@ func TestGather(t *testing.T) {
 		"too many blocks": {130, 130, 1, map[int]int{128: 1, 2: 1}},
 	} {
 		t.Run(say, func(t *testing.T) {
-			runPuts(t, wire.JoinedPutsVersion, func(r *putRig) {
+			runPuts(t, func(r *putRig) {
 				r.start(r.c.Gather(r.Context(), x.announced), 1, uint64(x.puts), x.pages)
 				r.want(nil, x.sizes)
 			})
@@ -186,7 +178,7 @@ func TestCanceledPut(t *testing.T) {
 		"a waiting one": {4, requestTime / 2, map[int]int{1: 2, 2: 1}},
 	} {
 		t.Run(say, func(t *testing.T) {
-			runPuts(t, wire.JoinedPutsVersion, func(r *putRig) {
+			runPuts(t, func(r *putRig) {
 				ctx, cancel := context.WithTimeout(r.Context(), x.after)
 				defer cancel()
 				r.start(r.Context(), 1, x.canceled-1, 1)
@@ -201,7 +193,7 @@ func TestCanceledPut(t *testing.T) {
 // TestPutCanceledWhileConnecting: the other puts of its request are sent again. They used to fail with Unavailable, so
 // that their callers avoided a healthy disk.
 func TestPutCanceledWhileConnecting(t *testing.T) {
-	runPuts(t, wire.JoinedPutsVersion, func(r *putRig) {
+	runPuts(t, func(r *putRig) {
 		r.dial = requestTime
 		all := r.c.Gather(r.Context(), 2)
 		ctx, cancel := context.WithTimeout(all, r.dial/2)
@@ -221,11 +213,10 @@ func TestRefusedJoinedPuts(t *testing.T) {
 		failed map[uint64]eggs.Kind
 		sizes  map[int]int
 	}{
-		eggs.NoSpace:     {map[uint64]eggs.Kind{1: eggs.NoSpace, 2: eggs.NoSpace}, map[int]int{2: 2}},
-		eggs.Permission:  {nil, map[int]int{2: 2, 1: 2}},
-		eggs.Unsupported: {nil, map[int]int{2: 1, 1: 4}},
+		eggs.NoSpace:    {map[uint64]eggs.Kind{1: eggs.NoSpace, 2: eggs.NoSpace}, map[int]int{2: 2}},
+		eggs.Permission: {nil, map[int]int{2: 2, 1: 2}},
 	} {
-		runPuts(t, wire.JoinedPutsVersion, func(r *putRig) {
+		runPuts(t, func(r *putRig) {
 			r.refuse = func(blocks []uint64) error {
 				if len(blocks) == 1 || blocks[0] != 1 {
 					return nil
@@ -242,7 +233,7 @@ func TestRefusedJoinedPuts(t *testing.T) {
 
 // TestBusyDiskHoldsUpNoPut: a put that gives up must know that the disk was busy, or its caller would avoid the disk.
 func TestBusyDiskHoldsUpNoPut(t *testing.T) {
-	runPuts(t, wire.JoinedPutsVersion, func(r *putRig) {
+	runPuts(t, func(r *putRig) {
 		r.refuse = func([]uint64) error { return eggs.E("test", eggs.Busy, "") }
 		ctx, cancel := context.WithTimeout(r.Context(), time.Second)
 		defer cancel()
@@ -259,7 +250,7 @@ func TestBusyDiskHoldsUpNoPut(t *testing.T) {
 // TestPutRemembersBusyDisk: the stall timers of a batch fire one after the other. The first ends the shared request,
 // and the other puts used to forget that the disk was busy when they were sent again.
 func TestPutRemembersBusyDisk(t *testing.T) {
-	runPuts(t, wire.JoinedPutsVersion, func(r *putRig) {
+	runPuts(t, func(r *putRig) {
 		r.refuse = func([]uint64) error { return eggs.E("test", eggs.Busy, "") }
 		all := r.c.Gather(r.Context(), 3)
 		for block := range uint64(3) {

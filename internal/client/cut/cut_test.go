@@ -21,7 +21,6 @@ type cluster struct {
 	ctx   context.Context
 	nodes [4]fakeNode // by id
 	flush time.Duration
-	old   bool // the nodes name no indexes
 
 	mu      sync.Mutex
 	next    uint64
@@ -72,8 +71,8 @@ func (c *cluster) Stream(ctx context.Context, id eggs.NodeID, _ wire.Method, m w
 	if id == 1 && !q.Flushed {
 		delay += c.flush
 	}
-	for i := 0; i < len(q.Groups) && !c.old; i++ {
-		held.Indexes = append(held.Indexes, n.index)
+	for range q.Groups {
+		held.Indexes, held.Times = append(held.Indexes, n.index), append(held.Times, 1)
 	}
 	body, err := held.MarshalVT()
 	if err == nil && backoff.Sleep(ctx, delay) {
@@ -90,8 +89,7 @@ func (c *cluster) Stream(ctx context.Context, id eggs.NodeID, _ wire.Method, m w
 }
 
 func (c *cluster) take() (*Cut, error) {
-	facts := &wire.Facts{Protocol: wire.LargeClusterVersion}
-	facts.Groups = []*wire.PutReplicas{{Group: 0, Voters: []uint64{1, 2, 3}}}
+	facts := &wire.Facts{Groups: []*wire.PutReplicas{{Group: 0, Voters: []uint64{1, 2, 3}}}}
 	return Take(c.ctx, c, facts)
 }
 
@@ -123,20 +121,18 @@ func TestFailover(t *testing.T) {
 		what  string
 		delay time.Duration
 		index uint64
-		old   bool
 		fits  bool
 	}{
-		{"the same entry", 0, leaderIndex, false, true},
-		{"the same entry, reported late", 20 * time.Second, leaderIndex, false, true},
-		{"a later entry", 0, leaderIndex + 1, false, true},
-		{"a later entry, reported late", 20 * time.Second, leaderIndex + 1, false, false},
-		{"an earlier entry", 0, leaderIndex - 1, false, false},
-		{"no report", time.Hour, leaderIndex, false, false},
-		{"old nodes", 0, leaderIndex, true, false},
+		{"the same entry", 0, leaderIndex, true},
+		{"the same entry, reported late", 20 * time.Second, leaderIndex, true},
+		{"a later entry", 0, leaderIndex + 1, true},
+		{"a later entry, reported late", 20 * time.Second, leaderIndex + 1, false},
+		{"an earlier entry", 0, leaderIndex - 1, false},
+		{"no report", time.Hour, leaderIndex, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t)
-			c.nodes[2].delay, c.nodes[2].index, c.old = x.delay, x.index, x.old
+			c.nodes[2].delay, c.nodes[2].index = x.delay, x.index
 			close(c.nodes[3].down)
 			cut, err := c.take()
 			require.NoError(t, err)

@@ -18,7 +18,7 @@ func TestFileSafety(t *testing.T) {
 		says   string
 	}{
 		{"all is well", func(scene, *wire.Safety) {}, Healthy, ""},
-		{"a node's sentence for older clients", func(s scene, _ *wire.Safety) {
+		{"a node's own sentence", func(s scene, _ *wire.Safety) {
 			s.Nodes[0].Problems = []*wire.Problem{{What: "the shards that node a leads have lost files: 2"}}
 		}, Healthy, ""},
 		{"a node's note", func(s scene, _ *wire.Safety) { s.Nodes[1].Notes = []string{"slow"} }, Healthy, "slow"},
@@ -47,10 +47,9 @@ func TestFileSafety(t *testing.T) {
 		{"reported", func(_ scene, x *wire.Safety) { x.Reported = 1 }, Degraded, "1 block reported"},
 		{"counting", func(_ scene, x *wire.Safety) { x.Incomplete = 3 }, Degraded, "3 shards are not counted"},
 		{"a shard that nobody counted", func(_ scene, x *wire.Safety) { x.Shards-- }, Degraded, "1 shard"},
-		{"released nodes", func(s scene, _ *wire.Safety) { s.facts.Protocol, s.Nodes[0].Safety = 6, nil }, Healthy, ""},
 	} {
 		s := sceneOf(3)
-		s.facts.Protocol = wire.SafetyVersion
+		s.facts.Protocol = wire.MaxVersion
 		s.Nodes[0].Safety = &wire.Safety{Shards: eggs.Shards}
 		c.change(s, s.Nodes[0].Safety)
 		s.run()

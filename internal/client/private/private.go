@@ -123,6 +123,6 @@ type Link[Attr any] struct {
 	Partial fileattr.PartialVersion
 	// IsLog gives the version the attribute fileattr.Log.
 	IsLog bool
-	// Inherits is set by Succeed, unless the cluster cannot do that, or another file than Base is replaced.
+	// Inherits is set by Succeed, unless the file is new, or another file than Base is replaced.
 	Inherits bool
 }

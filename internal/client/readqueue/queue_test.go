@@ -20,7 +20,6 @@ type shards struct {
 	mu   sync.Mutex
 	sent map[uint64]int
 	down func(eggs.ShardID) bool // its requests time out
-	old  bool                    // the cluster records no reads
 }
 
 func run(t *testing.T, test func(*shards)) {
@@ -28,10 +27,6 @@ func run(t *testing.T, test func(*shards)) {
 		s := &shards{t: t, sent: map[uint64]int{}}
 		s.Queue = New(Config{
 			Send: s.receive, Cached: func(eggs.InodeID) eggs.Time { return 0 }, Logger: slog.New(slog.DiscardHandler),
-			Supported: func() (ok bool) {
-				s.locked(func() { ok = !s.old })
-				return ok
-			},
 		})
 		defer s.Close()
 		test(s)
@@ -139,19 +134,5 @@ func TestRecentAndForgottenFilesAreNotSent(t *testing.T) {
 		s.Note(file(3), ago(-100*time.Hour)) // this machine's clock may be behind
 		time.Sleep(interval)
 		s.want(2, 0)
-	})
-}
-
-func TestFileStaysOpenThroughUpgrade(t *testing.T) {
-	run(t, func(s *shards) {
-		s.locked(func() { s.old = true })
-		s.Begin(func() eggs.InodeID { return file(0) })
-		closed := s.Begin(func() eggs.InodeID { return file(1) })
-		time.Sleep(3 * atime.Recheck)
-		s.want(0, 0)
-		closed.End()
-		s.locked(func() { s.old = false })
-		time.Sleep(atime.Recheck + interval)
-		s.want(1, 0)
 	})
 }

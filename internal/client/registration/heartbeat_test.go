@@ -71,7 +71,7 @@ func (c *twoNodes) Holder() uint64           { return 0 }
 func (c *twoNodes) elect(node uint64) {
 	leaders := make([]uint64, eggs.Groups)
 	leaders[eggs.Root.Shard()] = node
-	c.routes.Store(&wire.Routes{Protocol: wire.RegistrationVersion, Leaders: leaders, Nodes: []*wire.RouteNode{
+	c.routes.Store(&wire.Routes{Leaders: leaders, Nodes: []*wire.RouteNode{
 		{Id: firstLeader, Address: "first", Alive: true}, {Id: successor, Address: "successor", Alive: true},
 	}})
 }

@@ -30,10 +30,12 @@ type mapNodes struct {
 func nodeAddr(id uint64) string { return fmt.Sprintf("10.0.0.%d:1", id) }
 
 // startMapNodes starts six nodes, of which the second leads all groups.
-func startMapNodes(t *testing.T, maxConns int) *mapNodes {
+func startMapNodes(t *testing.T, maxConns int) *mapNodes { return startMapNodesAt(t, maxConns, 0) }
+
+func startMapNodesAt(t *testing.T, maxConns int, protocol uint32) *mapNodes {
 	w := &mapNodes{network: memnet.New(1)}
 	for id := uint64(1); id <= spreadAbove+1; id++ {
-		r := &wire.Routes{Cluster: 1, Leaders: []uint64{2}, Terms: []uint64{1}}
+		r := &wire.Routes{Cluster: 1, Leaders: []uint64{2}, Terms: []uint64{1}, Protocol: protocol}
 		for n := uint64(1); n <= spreadAbove+1; n++ {
 			r.Nodes = append(r.Nodes, &wire.RouteNode{Id: n, Address: nodeAddr(n), Alive: true})
 		}
@@ -73,14 +75,31 @@ func startMapNodes(t *testing.T, maxConns int) *mapNodes {
 
 // connect returns a client whose seed is the first node.
 func (w *mapNodes) connect(t *testing.T, ip string) (*Client, *Watcher) {
+	c, watcher := w.newClient(t, ip)
+	require.NoError(t, c.Watch(t.Context(), watcher))
+	return c, watcher
+}
+
+func (w *mapNodes) newClient(t *testing.T, ip string) (*Client, *Watcher) {
 	watcher := NewWatcher([]string{nodeAddr(1)})
 	c := New(Config{
 		Router: watcher, Random: rand.Uint64, Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler),
 		Dial: func(ctx context.Context, addr, _ string) (net.Conn, error) { return w.network.Host(ip).Dial(ctx, addr) },
 	})
 	t.Cleanup(func() { c.Close(); c.Wait() })
-	require.NoError(t, c.Watch(t.Context(), watcher))
 	return c, watcher
+}
+
+// TestClusterMustHaveSwitched: nodes of 0.9 accept the hello while their cluster is still at the protocol of 0.8, whose
+// entries lack what this client relies on. The client refuses their map at once.
+func TestClusterMustHaveSwitched(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c, watcher := startMapNodesAt(t, 0, wire.MinVersion-1).newClient(t, "10.0.1.1")
+		start := time.Now()
+		if err := c.Watch(t.Context(), watcher); eggs.KindOf(err) != eggs.Version || time.Since(start) > time.Second {
+			t.Errorf("after %v: %v", time.Since(start), err)
+		}
+	})
 }
 
 // TestSubscriptionsLeaveTheSeed: a client moves to a node that leads groups, without getting the whole map again. One

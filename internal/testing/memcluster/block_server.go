@@ -95,12 +95,6 @@ func (n *Node) request(conn net.Conn, r *bufio.Reader) error {
 	case *wire.BlockRequest_Puts:
 		return d.put(conn, r, op.Puts.Certificates...)
 	case *wire.BlockRequest_Zeros:
-		d.mu.Lock()
-		old := d.old
-		d.mu.Unlock()
-		if old {
-			return refuse(conn, eggs.E("memcluster.Block", eggs.Unsupported, "an unknown operation"))
-		}
 		data := make([]byte, c.Size)
 		return d.put(conn, bytes.NewReader(append(erasure.PageCRCs(nil, data), data...)), cert)
 	case *wire.BlockRequest_Get:

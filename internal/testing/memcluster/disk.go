@@ -24,7 +24,6 @@ type Disk struct {
 	stall   bool                  // neither reads nor answers
 	slow    time.Duration         // before each answer
 	perPut  time.Duration         // in addition, for each block that a request stores
-	old     bool                  // a disk of the first release
 	discard bool                  // acknowledges blocks without storing them
 	gets    int
 	streams int
@@ -113,13 +112,6 @@ func (d *Disk) Background() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.background
-}
-
-// FirstRelease has the disk refuse operations that the first release did not have.
-func (d *Disk) FirstRelease() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.old = true
 }
 
 // Fail has the disk answer every request with err, or work again if err is nil.

@@ -5,8 +5,8 @@ import (
 	"eggsfs/internal/client/registration"
 )
 
-// Leaseless is a client whose mount takes no write leases, as those of 0.3 do, and all before the switch to protocol
-// 20.
+// Leaseless is a client whose mount takes no write leases. It stands in for the writers that take none, such as
+// gateways, and makes a mount resolve write conflicts when it publishes, as after an eviction.
 type Leaseless struct {
 	*Hooked
 	private.Handle

@@ -6,7 +6,8 @@ import (
 	"eggsfs/wire"
 )
 
-// ApplyAsReleased applies verbs in a session of their own. As with a released client, nothing follows the reply.
+// ApplyAsReleased applies verbs in a session of their own. As with a client of an earlier release, or one
+// that dies, nothing follows the reply.
 func (w *World) ApplyAsReleased(shard eggs.ShardID, verbs ...*wire.Verb) {
 	w.TB.Helper()
 	send := func(session uint64, verbs ...*wire.Verb) *wire.ShardReply {
@@ -21,7 +22,7 @@ func (w *World) ApplyAsReleased(shard eggs.ShardID, verbs ...*wire.Verb) {
 	send(opened.Results[0].GetSessionOpened().GetSession(), verbs...)
 }
 
-// MoveAsReleased moves a file to another directory as a released client does, which tells no anchor of it.
+// MoveAsReleased moves a file to another directory and tells no anchor of it, as earlier releases did.
 func (w *World) MoveAsReleased(fromDir eggs.InodeID, from string, toDir eggs.InodeID, to string) {
 	w.TB.Helper()
 	send := func(r *wire.CdcRequest) *wire.CdcReply {

@@ -7,7 +7,8 @@
 // name if the old one stays as an alias; it may get more fields and methods. An interface may not: somebody may
 // implement it.
 //
-// api.go was generated from release 0.9 by the program in record, and includes all that earlier releases exported.
+// api.go was generated from release 0.9 by the program in record, and includes all that earlier releases exported,
+// except for the names that only programs before 0.9 needed, which 0.10 has deleted.
 // Generate it again for each release, whose commit is in docs/guide/upgrade.md, and check that the diff removes no
 // name:
 //
