@@ -18,13 +18,11 @@ import (
 )
 
 // TestOpenFilesLimitIsExplained: at the limits of a shard, a program saw "File too large", and neither the log nor
-// "eggs status" named the cause. The test uses the lower limits of the previous protocol.
+// "eggs status" named the cause. Entries of an earlier version have lower limits, which are quicker to reach.
 func TestOpenFilesLimitIsExplained(t *testing.T) {
-	newest := wire.MaxVersion
-	t.Cleanup(func() { wire.MaxVersion = newest })
-	wire.MaxVersion = wire.ManyRegistrationsVersion - 1
 	setUp := func(t *testing.T) (*testMount, eggs.InodeID) {
-		r := newTestMount(t)
+		r := newInMemory(t, memcluster.Config{Nodes: 1, Disks: 1, Protocol: wire.ManyRegistrationsVersion - 1})
+		r.mountBoth()
 		r.ok(r.api.SetPolicy(t.Context(), r.root, &wire.Policies{Shards: &wire.ShardsPolicy{PerSubdirectory: true}}, 0))
 		return r, memcluster.Mkdir(t, r.api, r.root, "anna")
 	}

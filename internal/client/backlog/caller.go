@@ -11,10 +11,9 @@ type Level uint8
 
 // The levels.
 const (
-	Flush      Level = iota // its caller may be unable to pass the error on
-	Fsync                   // of any program
-	OldCommand              // the fsync(2) that an "eggs sync" without mountctl.Sync sends
-	Command                 // "eggs sync"
+	Flush   Level = iota // its caller may be unable to pass the error on
+	Fsync                // of any program
+	Command              // "eggs sync"
 )
 
 // Caller is the user of a mount for whom a client changes or syncs something.

@@ -15,18 +15,10 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-// counting counts the requests of a Finder, and can pretend that the cluster is too old.
+// counting counts the requests of a Finder.
 type counting struct {
 	*client.Client
 	polls, searches atomic.Int32
-	old             bool
-}
-
-func (c *counting) CheckSnapshots(context.Context) error {
-	if c.old {
-		return eggs.Version
-	}
-	return nil
 }
 
 func (c *counting) PollSnapshot(ctx context.Context, root eggs.InodeID, name string) (client.SnapshotPoll, error) {
@@ -120,18 +112,6 @@ func TestFindIsCurrent(t *testing.T) {
 		f.remove(again)
 		f.finds("s", none)
 		f.finds("bad name", none)
-	})
-}
-
-// TestOldCluster: before protocol 16 there are no snapshots, and no errors.
-func TestOldCluster(t *testing.T) {
-	run(t, func(f *fixture) {
-		f.make(f.b, "s")
-		f.client.old = true
-		f.finds("s", client.NamedSnapshot{})
-		if all, err := f.List(f.Context(), f.b); len(all) > 0 || err != nil || f.client.polls.Load() > 0 {
-			f.Errorf("listed %v, %v, after %d requests", all, err, f.client.polls.Load())
-		}
 	})
 }
 

@@ -135,7 +135,7 @@ func TestChmodsDuringPublish(t *testing.T) {
 	})
 }
 
-// TestUnconditionalChmodDuringPublish: a released client passes the coordinator's seal, and its change is inherited.
+// TestUnconditionalChmodDuringPublish: a change without a condition passes the coordinator's seal, and is inherited.
 func TestUnconditionalChmodDuringPublish(t *testing.T) {
 	runAttrRaces(t, func(r attrRace) {
 		old := r.hasMode(0o644).ID

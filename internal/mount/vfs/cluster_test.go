@@ -120,7 +120,7 @@ func (m *testFS) has(name, current string, unfinished ...string) {
 	}
 }
 
-// withoutLeases makes a mount take no write leases, as those of 0.3 do, and all before the switch to protocol 20.
+// withoutLeases makes a mount take no write leases: see memcluster.Leaseless.
 func (m *testFS) withoutLeases() *testFS {
 	if m.backend == nil {
 		m.backend = new(memcluster.Hook).Wrap(m.client.(*client.Client))

@@ -157,23 +157,6 @@ func TestIndeterminateChangeIsNotRepeated(t *testing.T) {
 	})
 }
 
-// TestReservedNameBelowProtocol8: an old shard refuses a first version whose name another mount has reserved. The close
-// failed with EEXIST, although the file was not opened with O_EXCL.
-func TestReservedNameBelowProtocol8(t *testing.T) {
-	runChangeable(t, func(m *testFS) {
-		refusals := 0
-		m.hook.Set(func(c memcluster.Call) error {
-			if c.Op == "Close" && refusals < maxFreeTries {
-				refusals++
-				return eggs.Exist
-			}
-			return nil
-		})
-		m.appendLine("log", "line\n")
-		m.published("log", "line\n")
-	})
-}
-
 // TestLocalLockRefusesMerge: a change under a lock that the other mount could not see fails, and does not take the
 // name. It used to replace the other mount's version, whose fsync(2) had succeeded. That holds also if the mount has
 // noticed the other version before the write, which may depend on an earlier read.

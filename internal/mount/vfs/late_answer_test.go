@@ -115,10 +115,9 @@ func TestDeferredFileLosesItsName(t *testing.T) {
 
 // TestUnleasedOverwriteOfDeletedLinks: a mount that had missed a file's first link replaced an unrelated file.
 func TestUnleasedOverwriteOfDeletedLinks(t *testing.T) {
-	old := memcluster.Config{Protocol: wire.WriteLeaseVersion - 1}
-	runOnNodes(t, old, client.Options{}, &wire.Policies{}, func(a *testFS) {
-		a.putElsewhere("f", "old")
-		h, b := a.open("f", toCopy), a.second()
+	runOnNodes(t, memcluster.Config{}, client.Options{}, &wire.Policies{}, func(a *testFS) {
+		a.withoutLeases().putElsewhere("f", "old")
+		h, b := a.open("f", toCopy), a.second().withoutLeases()
 		a.writeAt(h, 0, "late")
 		_, err := b.Link(Caller{}, b.open("f", unix.O_RDONLY).node, eggs.Root, "g")
 		b.ok(err)

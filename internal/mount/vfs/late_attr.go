@@ -10,8 +10,9 @@ import (
 	"eggsfs/internal/model/setid"
 )
 
-// This file has the fallbacks for links that inherit no attributes: those of older clusters and of released mounts. The
-// publisher looks at the replaced version again, and whoever has changed attributes looks for a newer version.
+// This file keeps a change of attributes that races with a link which inherits none. Gateways and other clients publish
+// that way, and so does a mount that replaces another version than the one it began from. The publisher looks at the
+// replaced version again, and whoever has changed attributes looks for a newer version.
 
 // mergeLateAttr gives the version that was just published what was changed of the last one while it was sent. io is
 // held.

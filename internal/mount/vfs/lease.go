@@ -54,7 +54,7 @@ func writeAccess(by origin, off int64, n int, appends bool) access {
 	return a
 }
 
-// writeLeases returns the table of write leases, or nil if the cluster has none.
+// writeLeases returns the table of write leases, or nil if the backend cannot write.
 func (fs *FS) writeLeases() *registration.Table { return private.Of(fs.client).WriteLeases() }
 
 // authorize returns when the lease covers an access, and the content is as new as that needs. io is held, and is

@@ -6,7 +6,8 @@ import (
 	"eggsfs/internal/mount/writeback"
 )
 
-// This file has what a mount does where write leases do not order the writers.
+// This file has what a mount does where write leases do not order the writers. Gateways, "eggs put" and other clients
+// publish without a lease, and a mount that was evicted has lost its own.
 
 // replacesWhole reports whether the content takes the place of a version that a mount has published without a write
 // lease, instead of being merged with it.

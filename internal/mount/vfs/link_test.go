@@ -455,28 +455,6 @@ func TestLinkOfTornFile(t *testing.T) {
 	})
 }
 
-// beforeLinks is a client of a cluster whose protocol is older than wire.LinksVersion.
-type beforeLinks struct{ *client.Client }
-
-func (beforeLinks) SupportsLinks() bool { return false }
-
-// TestLinkBelowProtocol14: link(2) is refused before it publishes anything.
-func TestLinkBelowProtocol14(t *testing.T) {
-	runLinksIn(t, false, func(m, other *lockMount) {
-		m.setBackend(beforeLinks{m.api})
-		m.write(m.open("open", unix.O_WRONLY), "unpublished")
-		for _, name := range []string{"a", "open"} {
-			if err := m.link(name, "b"); err != ErrNoLink {
-				m.t.Errorf("link of %s: %v, want %v", name, err, ErrNoLink)
-			}
-		}
-		for _, name := range []string{"open", "b"} {
-			_, err := other.api.Lookup(m.ctx, eggs.Root, name)
-			m.fails(name, err, eggs.NotExist)
-		}
-	})
-}
-
 // TestOverwriteLosesRace: another mount replaces the file between the lookup and the publish of an overwrite. A stream
 // kept the condition of its first try, and was refused.
 func TestOverwriteLosesRace(t *testing.T) {

@@ -54,7 +54,7 @@ func (c *clusterLocks) whyLocal() string {
 	case c.isReadOnly():
 		return "it is read-only"
 	case !c.fs.client.SharesLocks():
-		return "the cluster's protocol is older than 8, or the key has the role reader"
+		return "its key has the role reader"
 	}
 	return ""
 }

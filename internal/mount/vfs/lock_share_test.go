@@ -55,19 +55,9 @@ func (*lockProcesses) Related(pid uint32, to []uint32) bool {
 
 // runMounts runs a test with two mounts of the root, on a fake clock. The first one has write-behind.
 func runMounts(t *testing.T, changeable bool, test func(a, b *lockMount)) {
-	runMountsOn(t, 0, changeable, test)
-}
-
-// alsoWithoutLeases is runMounts for a test of code that write leases mostly stand in for.
-func alsoWithoutLeases(t *testing.T, changeable bool, test func(a, b *lockMount)) {
-	runMounts(t, changeable, test)
-	runMountsOn(t, wire.WriteLeaseVersion-1, changeable, test)
-}
-
-func runMountsOn(t *testing.T, protocol uint32, changeable bool, test func(a, b *lockMount)) {
 	bubble.Run(t, func(t *testing.T) {
 		net, begun := memnet.New(1), time.Now()
-		w := memcluster.New(t, memcluster.Config{Network: net.Host(clusterHost), Protocol: protocol})
+		w := memcluster.New(t, memcluster.Config{Network: net.Host(clusterHost)})
 		policy := &wire.Policies{Files: &wire.FilesPolicy{Changeable: changeable}}
 		require.NoError(t, w.Client().SetPolicy(t.Context(), eggs.Root, policy, 0))
 		var mounts [2]*lockMount
@@ -87,6 +77,16 @@ func runMountsOn(t *testing.T, protocol uint32, changeable bool, test func(a, b 
 			mounts[i] = m
 		}
 		test(mounts[0], mounts[1])
+	})
+}
+
+// alsoWithoutLeases is runMounts for a test of code that write leases mostly stand in for.
+func alsoWithoutLeases(t *testing.T, changeable bool, test func(a, b *lockMount)) {
+	runMounts(t, changeable, test)
+	runMounts(t, changeable, func(a, b *lockMount) {
+		a.withoutLeases()
+		b.withoutLeases()
+		test(a, b)
 	})
 }
 

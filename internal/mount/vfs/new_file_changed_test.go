@@ -13,7 +13,7 @@ import (
 
 // TestDirectoryTakesNameOfNewFile: the shard refuses the link with IsDir, and not with Conflict.
 func TestDirectoryTakesNameOfNewFile(t *testing.T) {
-	runShared(t, wire.MaxVersion, func(a, b *testFS) {
+	runShared(t, func(a, b *testFS) {
 		h := a.open("f", unix.O_RDWR)
 		a.writeAt(h, 0, "data")
 		b.ok(b.Rename(b.ctx, Caller{}, eggs.Root, "f", eggs.Root, "g", 0))
@@ -29,7 +29,7 @@ func TestDirectoryTakesNameOfNewFile(t *testing.T) {
 
 // TestFirstWriteFollowsMountWithoutLeases: a write keeps the other bytes of a version that was closed before it.
 func TestFirstWriteFollowsMountWithoutLeases(t *testing.T) {
-	runShared(t, wire.MaxVersion, func(a, _ *testFS) {
+	runShared(t, func(a, _ *testFS) {
 		h := a.open("f", unix.O_RDWR)
 		a.second().withoutLeases().put("f", 0, 0, "BBBBBBBB")
 		a.writeAt(h, 0, "AA")
@@ -40,7 +40,7 @@ func TestFirstWriteFollowsMountWithoutLeases(t *testing.T) {
 
 // TestNewFileLeavesRemovedDirectory: the mount has not learned of its eviction, and the link fails with NotExist.
 func TestNewFileLeavesRemovedDirectory(t *testing.T) {
-	runShared(t, wire.MaxVersion, func(a, b *testFS) {
+	runShared(t, func(a, b *testFS) {
 		dir, err := a.other.Mkdir(a.ctx, eggs.Root, "d", client.CreateOptions{Mode: 0o755})
 		a.ok(err)
 		create := func(m *testFS, name string) *Handle {
@@ -66,7 +66,7 @@ func TestNewFileLeavesRemovedDirectory(t *testing.T) {
 
 // TestMovedNewFileLeavesQuota: a file that was moved before its first write counts in its new directory.
 func TestMovedNewFileLeavesQuota(t *testing.T) {
-	runShared(t, wire.MaxVersion, func(a, b *testFS) {
+	runShared(t, func(a, b *testFS) {
 		dir := a.mkdir(eggs.Root, "d")
 		a.ok(a.other.SetPolicy(a.ctx, dir, &wire.Policies{Quota: &wire.QuotaPolicy{MaxBytes: 1 << 20}}, 0))
 		time.Sleep(time.Minute)
@@ -93,7 +93,7 @@ func TestMovedNewFileLeavesQuota(t *testing.T) {
 
 // TestFirstWriteClearsSetID: the first write takes the attributes from its lookup, and so sees another client's chmod.
 func TestFirstWriteClearsSetID(t *testing.T) {
-	runShared(t, wire.MaxVersion, func(a, _ *testFS) {
+	runShared(t, func(a, _ *testFS) {
 		h := a.open("f", unix.O_RDWR)
 		_, err := a.other.SetAttr(a.ctx, a.storedAttr("f").ID, client.SetAttr{Mode: new(uint32(0o4750))})
 		a.ok(err)

@@ -397,6 +397,17 @@ func TestSnapshotReaderRetainsNothing(t *testing.T) {
 	})
 }
 
+// TestViewRetainsNothing: the mount of a past time checked its open files at each poll, although it can retain none.
+func TestViewRetainsNothing(t *testing.T) {
+	runRetaining(t, shortRetention, func(m *testFS) {
+		m.putElsewhere("f", input)
+		time.Sleep(time.Minute)
+		p, _, _ := m.polling(ReadOnly(m.other.At(eggs.TimeOf(time.Now().Add(-time.Second))).(View)))
+		p.stillReads(p.open("f", unix.O_RDONLY), input)
+		atMost(m, "checks", len(p.versionTasks(0)), 0)
+	})
+}
+
 // TestRetainedIsInvisible: a retained version is no unfinished file, and counts against no quota or budget.
 func TestRetainedIsInvisible(t *testing.T) {
 	runRetaining(t, shortRetention, func(m *testFS) {
@@ -412,33 +423,4 @@ func TestRetainedIsInvisible(t *testing.T) {
 		m.ok(m.other.Unfinished(m.ctx, 0, func(u client.UnfinishedFile) error { return fmt.Errorf("listed: %+v", u) }))
 		memcluster.Check(m.t, m.other)
 	})
-}
-
-// TestOldClusterRetainsNothing: before shared spans, a mount asks for nothing that the nodes lack.
-func TestOldClusterRetainsNothing(t *testing.T) {
-	old := memcluster.Config{Nodes: 1, Disks: 6, Protocol: wire.SharingVersion - 1}
-	runOnNodes(t, old, client.Options{}, memcluster.Policy(shortRetention, 0), func(m *testFS) {
-		p, counter, log := m.polling(m.backend)
-		m.putElsewhere("f", input)
-		h := p.open("f", unix.O_RDONLY)
-		m.ok(m.other.Unlink(m.ctx, eggs.Root, "f", 0))
-		p.Poll()
-		p.stillReads(h, input)
-		atMost(m, "attempts and bytes of the log", int(counter.calls.Load())+log.Len(), 0)
-	})
-}
-
-// TestRetainOnReleasedProtocols: retaining needs nothing beyond shared spans.
-func TestRetainOnReleasedProtocols(t *testing.T) {
-	for _, protocol := range []uint32{wire.SharingVersion, wire.RetainedVersion} {
-		old := memcluster.Config{Nodes: 1, Disks: 6, Protocol: protocol}
-		runOnNodes(t, old, client.Options{}, memcluster.Policy(shortRetention, 0), func(m *testFS) {
-			m.putElsewhere("f", input)
-			h := m.open("f", unix.O_RDONLY)
-			m.ok(m.other.Unlink(m.ctx, eggs.Root, "f", 0))
-			m.Poll()
-			m.collectAfter(time.Hour)
-			m.stillReads(h, input)
-		})
-	}
 }

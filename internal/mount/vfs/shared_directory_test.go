@@ -16,9 +16,9 @@ import (
 )
 
 // runShared runs a test with two mounts that both have a file open in a changeable directory, so neither is its delegate.
-func runShared(t *testing.T, protocol uint32, test func(a, b *testFS)) {
+func runShared(t *testing.T, test func(a, b *testFS)) {
 	p := &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}
-	runOnNodes(t, memcluster.Config{Nodes: 1, Disks: 6, Protocol: protocol}, client.Options{}, p, func(a *testFS) {
+	runOnNodes(t, memcluster.Config{Nodes: 1, Disks: 6}, client.Options{}, p, func(a *testFS) {
 		b := a.second()
 		for i := range 4 {
 			[]*testFS{a, b}[i%2].open(fmt.Sprint("open", i), unix.O_RDWR)
@@ -32,14 +32,13 @@ func runShared(t *testing.T, protocol uint32, test func(a, b *testFS)) {
 // and with O_RDWR one more before its first write.
 func TestRequestsOfSharedCreate(t *testing.T) {
 	for _, c := range []struct {
-		protocol, flags  uint32
+		flags            uint32
 		commits, queries int
 	}{
-		{wire.MaxVersion, unix.O_RDWR, 2, 2},
-		{wire.MaxVersion, toCopy, 2, 1},
-		{wire.LinkTakesLeaseVersion - 1, unix.O_RDWR, 3, 2},
+		{unix.O_RDWR, 2, 2},
+		{toCopy, 2, 1},
 	} {
-		runShared(t, c.protocol, func(a, b *testFS) {
+		runShared(t, func(a, b *testFS) {
 			create := func(m *testFS, name string) {
 				_, err := m.Lookup(m.ctx, Caller{}, eggs.Root, name)
 				m.fails("lookup", err, eggs.NotExist)
@@ -67,7 +66,7 @@ func TestRequestsOfSharedCreate(t *testing.T) {
 
 // TestLinkTakesLease: the lease that comes with the empty version orders writes like any other.
 func TestLinkTakesLease(t *testing.T) {
-	runShared(t, wire.MaxVersion, func(a, b *testFS) {
+	runShared(t, func(a, b *testFS) {
 		x := a.open("f", unix.O_RDWR)
 		a.writeAt(x, 0, "....")
 		y := b.open("f", unix.O_RDWR)
@@ -80,7 +79,7 @@ func TestLinkTakesLease(t *testing.T) {
 
 // TestLinkYieldsToCreator: an empty version does not take a name from the mount that is writing a file for it.
 func TestLinkYieldsToCreator(t *testing.T) {
-	runShared(t, wire.MaxVersion, func(a, b *testFS) {
+	runShared(t, func(a, b *testFS) {
 		x := a.open("f", unix.O_WRONLY)
 		a.writeAt(x, 2, "AA")
 		y := b.open("f", unix.O_RDWR)
@@ -94,7 +93,7 @@ func TestLinkYieldsToCreator(t *testing.T) {
 // TestLateLinkTakesLease: a link arrives after its mount has given up, and has ended the lease. Another mount can still
 // write the file.
 func TestLateLinkTakesLease(t *testing.T) {
-	runShared(t, wire.MaxVersion, func(a, b *testFS) {
+	runShared(t, func(a, b *testFS) {
 		w, err := a.client.CreateFile(a.ctx, eggs.Root, "f", client.CreateOptions{Mode: 0o644})
 		a.ok(err)
 		l := a.writeLeases().NewLease(registration.LeaseTarget{Dir: eggs.Root, Name: "f", File: w.ID()}, nil)
@@ -115,7 +114,7 @@ func TestLateLinkTakesLease(t *testing.T) {
 // TestChangeOfNewOpenFile: the close of a new file does not look it up, yet respects what a client without leases has
 // done to it.
 func TestChangeOfNewOpenFile(t *testing.T) {
-	runShared(t, wire.MaxVersion, func(a, _ *testFS) {
+	runShared(t, func(a, _ *testFS) {
 		open := func(name string) (*Handle, eggs.InodeID) {
 			h := a.open(name, unix.O_RDWR)
 			a.writeAt(h, 0, "data")

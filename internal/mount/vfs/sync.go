@@ -13,11 +13,7 @@ func (fs *FS) Sync() error { return fs.client.Sync(fs.ctx) }
 
 // FsyncDir is Sync for the fsync(2) of a directory. Only root is told of other users' losses.
 func (fs *FS) FsyncDir(c Caller) error {
-	by := backlog.Caller{UID: c.UID, WholeMount: true}
-	if fs.actorOf(c).Program == "eggs" {
-		by.Level = backlog.OldCommand
-	}
-	return fs.syncFor(by)
+	return fs.syncFor(backlog.Caller{UID: c.UID, WholeMount: true})
 }
 
 // SyncCommand answers mountctl.Sync.

@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/wire"
 )
@@ -71,11 +70,7 @@ func TestFsyncReportsLossOnce(t *testing.T) {
 // editor, her "eggs sync" succeeded.
 func TestLossGoesToItsWriters(t *testing.T) {
 	ann, helper, stranger := Caller{PID: 1, UID: 1}, Caller{PID: 2, UID: 2}, Caller{PID: 3, UID: 3}
-	oldCommand := Caller{PID: 4, UID: ann.UID}
 	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *testFS) {
-		m.config.Actor = func(thread, _ uint32) actor.Actor {
-			return actor.Actor{Program: map[uint32]string{oldCommand.PID: "eggs"}[thread]}
-		}
 		m.putElsewhere("hers", "content")
 		m.putElsewhere("his", "content")
 		dir := m.mkdir(eggs.Root, "copies")
@@ -105,7 +100,6 @@ func TestLossGoesToItsWriters(t *testing.T) {
 		once("the helper's eggs sync", m.SyncCommand, helper)
 		m.fails("her rm", m.Unlink(ann, eggs.Root, "hers"), eggs.IO)
 		once("her editor", m.FsyncDir, ann)
-		once("her old eggs sync", m.FsyncDir, oldCommand)
 		once("her eggs sync", m.SyncCommand, ann)
 		m.ok(m.Unlink(ann, eggs.Root, "hers"))
 	})

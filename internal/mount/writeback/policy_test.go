@@ -20,13 +20,11 @@ func TestAtPoll(t *testing.T) {
 		bytes int64
 		want  [3]Action // at once, after LogInterval, and after MaxAge
 	}{
-		"log":                {File{Changeable: true, Grows: true, Appends: true}, 1, [3]Action{PublishLog, PublishLog, PublishLog}},
-		"slow new file":      {File{Changeable: true, Grows: true}, 1, [3]Action{Wait, PublishLog, PublishLog}},
-		"copy":               {File{Changeable: true, Grows: true}, LogBytes + 1, [3]Action{2: Checkpoint}},
-		"in place":           {File{Changeable: true, InPlace: true}, 1, [3]Action{2: Publish}},
-		"write-once":         {File{Grows: true, Appends: true, InPlace: true}, 1, [3]Action{2: Checkpoint}},
-		"old cluster":        {File{Changeable: true, InPlace: true, Resent: true}, 1, [3]Action{}},
-		"old cluster stream": {File{Changeable: true, InPlace: true, Resent: true, Streaming: true}, 1, [3]Action{2: Checkpoint}},
+		"log":           {File{Changeable: true, Grows: true, Appends: true}, 1, [3]Action{PublishLog, PublishLog, PublishLog}},
+		"slow new file": {File{Changeable: true, Grows: true}, 1, [3]Action{Wait, PublishLog, PublishLog}},
+		"copy":          {File{Changeable: true, Grows: true}, LogBytes + 1, [3]Action{2: Checkpoint}},
+		"in place":      {File{Changeable: true, InPlace: true}, 1, [3]Action{2: Publish}},
+		"write-once":    {File{Grows: true, Appends: true, InPlace: true}, 1, [3]Action{2: Checkpoint}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var p Policy

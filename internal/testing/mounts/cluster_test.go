@@ -37,7 +37,7 @@ type memoryCluster struct {
 func (p protocol) inMemory(s *scenario, seed uint64) {
 	c := &memoryCluster{s: s}
 	s.cluster, s.net, s.protocol = c, memnet.New(seed), p
-	c.World = memcluster.New(s.t, memcluster.Config{Network: s.net.Host(clusterHost), Protocol: uint32(p), Keys: &c.keys})
+	c.World = memcluster.New(s.t, memcluster.Config{Network: s.net.Host(clusterHost), Keys: &c.keys})
 }
 
 func (c *memoryCluster) connect(o client.Config) *client.Client {

@@ -9,11 +9,11 @@
 //	make sim SUITE=mounts-mutants                     # checks that the tests find the bugs of package mutants
 //
 // Goroutines run in any order, so a repeated run may take another course. Neither test covers mappings, full quotas,
-// attributes other than the mode of a linked file, files larger than a page, or mounts of earlier releases. Two
-// seeds of three run below the limits of a home directory (home_test.go).
+// attributes other than the mode of a linked file, or files larger than a page. Two seeds of three
+// run below the limits of a home directory (home_test.go).
 //
-// Both tests run with write leases, and on a cluster of the protocol before them, where mounts fall back to resolving
-// write conflicts when they publish.
+// Both tests run with write leases, and without them. Mounts then resolve write conflicts when they publish, as they do
+// after an eviction, or if a gateway has written the file.
 //
 // # A month in three homes
 //

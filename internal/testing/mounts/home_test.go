@@ -23,19 +23,16 @@ func homePolicies() *wire.Policies {
 
 // useLimits puts all directories below the limits of a home, for two seeds of three. One of these has the limit
 // stored instead of a budget. With odd seeds, each top directory also keeps its tree in its shard.
-func useLimits(t *testing.T, c *client.Client, seed uint64, p protocol) {
+func useLimits(t *testing.T, c *client.Client, seed uint64) {
 	if seed%3 == 0 {
 		return
 	}
 	limits := homePolicies()
 	limits.Files = nil
-	switch {
-	case p == withoutLeases: // it has no budgets, and stored only for volumes
-		limits.History = nil
-	case seed%3 == 1:
+	if seed%3 == 1 {
 		limits.History, limits.Stored = nil, &wire.StoredPolicy{MaxBytes: 300 << 30}
 	}
-	if p == withLeases && seed%2 == 1 {
+	if seed%2 == 1 {
 		limits.Shards = &wire.ShardsPolicy{PerSubdirectory: true}
 	}
 	require.NoError(t, c.SetPolicy(t.Context(), eggs.Root, limits, 0))

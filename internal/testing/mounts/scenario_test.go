@@ -151,7 +151,7 @@ func runScenario(
 		s.streams = seed%4 != 0
 		defer func() { err = s.end() }()
 		useBlocks(t, s.observer, seed)
-		useLimits(t, s.observer, seed, s.protocol)
+		useLimits(t, s.observer, seed)
 		for range 2 + s.rng.IntN(2) {
 			s.machines = append(s.machines, s.boot(s.rng.IntN(2) == 0))
 		}
@@ -216,7 +216,8 @@ func (s *scenario) boot(writeBehind bool) *machine {
 	})
 	streams := s.streams && n%2 == 0
 	m.fs = vfs.New(vfs.Config{
-		Backend: m.client, Kernel: m, Processes: procDir{&m.proc, &m.mu}, Logger: logger, Root: eggs.Root,
+		Backend: s.protocol.backend(m.client), Kernel: m, Processes: procDir{&m.proc, &m.mu},
+		Logger: logger, Root: eggs.Root,
 		Limits:     spoolLimits(s.t, streams),
 		DirTimeout: time.Second,
 	})

@@ -40,13 +40,13 @@ const (
 	settleTime    = 3 * time.Second // for leases to expire, and for late requests to take effect
 )
 
-// protocol is the version that the cluster has switched to.
-type protocol uint32
+// protocol is how the mounts order their writers.
+type protocol uint8
 
 const (
-	withLeases protocol = 0 // the newest
-	// withoutLeases has no write leases, so mounts resolve write conflicts when they publish, as released ones do.
-	withoutLeases protocol = wire.WriteLeaseVersion - 1
+	withLeases protocol = iota
+	// withoutLeases has mounts resolve write conflicts when they publish, as after an eviction or with a gateway.
+	withoutLeases
 )
 
 var protocols = []protocol{withLeases, withoutLeases}
@@ -56,6 +56,14 @@ func (p protocol) String() string {
 		return "leases"
 	}
 	return "fallback"
+}
+
+// backend returns what a mount gets of its client.
+func (p protocol) backend(c *client.Client) vfs.Backend {
+	if p == withLeases {
+		return c
+	}
+	return memcluster.WithoutWriteLeases(new(memcluster.Hook).Wrap(c))
 }
 
 // TestModel compares mounts with the reference model.
@@ -93,6 +101,7 @@ type mount struct {
 type world struct {
 	model
 	t        *testing.T
+	protocol protocol
 	rng      *rand.Rand
 	net      *memnet.Network
 	cluster  *memcluster.World
@@ -117,7 +126,7 @@ func run(t *testing.T, s uint64, p protocol) (history string, err error) {
 	bubble.Run(t, func(t *testing.T) {
 		t.Cleanup(capacity.Minimize()) // the scenarios have full caches
 		w := newWorld(t, s, p, &text)
-		useLimits(t, w.observer, s, p)
+		useLimits(t, w.observer, s)
 		defer func() {
 			w.history.SetOutput(io.Discard)
 			w.cluster.Calm()
@@ -141,13 +150,13 @@ func run(t *testing.T, s uint64, p protocol) (history string, err error) {
 func newWorld(t *testing.T, s uint64, p protocol, history io.Writer) *world {
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(s, 0)), net: memnet.New(s), history: log.New(history, "", 0),
-		top: changeableDir, dirIDs: map[eggs.InodeID]bool{},
+		protocol: p, top: changeableDir, dirIDs: map[eggs.InodeID]bool{},
 		model: model{
 			dirs: map[string]bool{writeOnceDir: true, changeableDir: true}, files: map[string]*file{},
 			earlier: map[*mount]map[string][]*file{}, kept: map[string]bool{}, leases: p == withLeases,
 		},
 	}
-	w.cluster = memcluster.New(t, memcluster.Config{Network: w.net.Host(clusterHost), Protocol: uint32(p)})
+	w.cluster = memcluster.New(t, memcluster.Config{Network: w.net.Host(clusterHost)})
 	w.observer = w.cluster.Client()
 	useBlocks(t, w.observer, s)
 	memcluster.Mkdir(t, w.observer, eggs.Root, path.Base(writeOnceDir))
@@ -198,7 +207,7 @@ func (w *world) startFor(server vfs.Processes) *mount {
 	})
 	m.streams = n%2 == 0
 	m.fs = vfs.New(vfs.Config{
-		Backend: m.client, Kernel: m.kernel, Logger: logger, Root: eggs.Root,
+		Backend: w.protocol.backend(m.client), Kernel: m.kernel, Logger: logger, Root: eggs.Root,
 		Processes:    cmp.Or[vfs.Processes](server, m.kernel),
 		Limits:       spoolLimits(w.t, m.streams),
 		PollInterval: 1000 * time.Hour, // a poll is an operation, so that the model knows its time
