@@ -43,18 +43,14 @@ func FindMount(path string) (*Running, error) {
 	return r, nil
 }
 
-// ReadSettings returns the Config.Settings of the mount's daemon. It fails with Kind Unsupported if the daemon is of an
-// earlier version.
+// ReadSettings returns the Config.Settings of the mount's daemon.
 func (r *Running) ReadSettings() (settings map[string]string, err error) {
 	value := make([]byte, mountctl.MaxValue)
 	n, err := unix.Getxattr(r.path, settingsXattr, value)
 	if err == nil {
 		err = json.Unmarshal(value[:n], &settings)
 	}
-	switch {
-	case errors.Is(err, unix.ENOTSUP):
-		return nil, &eggs.Error{Op: "fuse.ReadSettings", Name: r.path, Kind: eggs.Unsupported, Err: err}
-	case err != nil:
+	if err != nil {
 		return nil, &eggs.Error{Op: "fuse.ReadSettings", Name: r.path, Kind: eggs.IO, Err: err}
 	}
 	return settings, nil

@@ -93,17 +93,14 @@ func TestVolumeSeparate(t *testing.T) {
 	s.run(cli.ExitFailure, "volume separate /", "not the root of a volume")
 }
 
-func TestSpaceOfOlderCluster(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{Protocol: wire.MirrorsVersion})
+func TestRetainedSpaceOfConfinedKey(t *testing.T) {
+	w := memcluster.New(t, memcluster.Config{})
 	s := commandScript{t, w.Client(), []string{"--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)}}
 	volume := memcluster.MakeVolume(t, s.c, eggs.Root, "team", nil)
 	memcluster.Put(t, s.c, eggs.Root, "outside", 1)
 	memcluster.Put(t, s.c, volume, "f", 10)
 	memcluster.Put(t, s.c, volume, "f", 20)
-	s.run(cli.ExitOK, "du --retained", "20 B 10 B 0 B /team", "until all nodes are upgraded")
-	s.run(cli.ExitPermission, "volume separate /team", "upgrade all nodes first")
-	s.run(cli.ExitPermission, "du --unread 180d", "records no reads")
-	s.run(cli.ExitPermission, "find -atime +180", "records no reads")
+	s.run(cli.ExitOK, "du --retained", "20 B 10 B 0 B /team")
 	s.flags[3] = w.ConfinedKeyFile(volume)
 	s.run(cli.ExitOK, "du --retained", "PATH 20 B 10 B 0 B /", "no snapshots above its volume")
 }

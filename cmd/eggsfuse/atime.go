@@ -5,11 +5,10 @@ import (
 	"slices"
 	"strconv"
 
-	"eggsfs/eggs"
 	"eggsfs/fuse"
 )
 
-// noAtimeSetting says in fuse.Config.Settings whether the daemon records no reads. Earlier versions lack it.
+// noAtimeSetting says in fuse.Config.Settings whether the daemon records no reads.
 const noAtimeSetting = "noatime"
 
 // atimeWarnings explains the options for access times that have no effect. Releases accept them, so they are not
@@ -29,9 +28,9 @@ func (s *settings) atimeWarnings() (all []string) {
 func checkAtimeChange(r *fuse.Running) error {
 	running, err := r.ReadSettings()
 	switch {
-	case err != nil && eggs.KindOf(err) != eggs.Unsupported:
+	case err != nil:
 		return err
-	case running[noAtimeSetting] == "" || running["snapshot"] != "":
+	case running["snapshot"] != "":
 		r.Config.NoAtime = true // it records no reads, whatever fstab(5) says
 	case running[noAtimeSetting] != strconv.FormatBool(r.Config.NoAtime):
 		return errors.New("-o noatime: a remount cannot turn it on or off; unmount and mount again")

@@ -4,13 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
-	"eggsfs/eggs"
 	"eggsfs/fuse"
 )
 
@@ -93,17 +91,8 @@ func checkDaemonSettings(r *fuse.Running, given map[string]string) error {
 		return nil // so a mount can be made read-only even if its daemon does not answer
 	}
 	running, err := r.ReadSettings()
-	if eggs.KindOf(err) == eggs.Unsupported {
-		if len(names) > 0 {
-			fmt.Fprintf(os.Stderr, "eggsfuse: a remount does not change --%s\n", strings.Join(names, ", --"))
-		}
-		return nil
-	}
 	if err != nil {
 		return err
-	}
-	if running["no-acl"] == "" { // an earlier version, which accepts -o acl and -o noacl without effect
-		delete(given, "no-acl")
 	}
 	for _, name := range names {
 		if given[name] != running[name] {

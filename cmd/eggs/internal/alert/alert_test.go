@@ -57,26 +57,6 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// TestProblemsOfReleasedNodes: without codes, counts and their units don't tell problems apart, but ids and paths do.
-func TestProblemsOfReleasedNodes(t *testing.T) {
-	for _, c := range []struct {
-		format, a, b string
-		want         int
-	}{
-		{"disk /d (12345678) hangs: it has not answered for %s", "59s", "1h5m3s", 1},
-		{"the oldest check was %s ago", "47 h 5 min", "2 days", 1},
-		{"the lag of %s is above the limit", "1 mirror", "1,200 mirrors", 1},
-		{"%s are left for log and state", "1.0 GiB", "900 MiB", 1},
-		{"node %s is not ready", "12345678", "12345679", 2},
-		{"disk %s is full", "/mnt/d1", "/mnt/d2", 2},
-	} {
-		got := problemsOf([]*wire.Problem{{What: fmt.Sprintf(c.format, c.a)}, {What: fmt.Sprintf(c.format, c.b)}})
-		if len(got) != c.want {
-			t.Errorf("%q, want %d problems", got, c.want)
-		}
-	}
-}
-
 // TestUnusableState: problems are still reported, and a file of something else is not replaced.
 func TestUnusableState(t *testing.T) {
 	dir := t.TempDir()

@@ -114,7 +114,7 @@ func (f *TimeFlag) Set(text string) error {
 // SnapshotError words an error about a snapshot or a schedule with the path of the command line, and without ids.
 func SnapshotError(p, name string, err error) error {
 	kind := eggs.KindOf(err)
-	if err == nil || IsUsage(err) || !PathKinds[kind] && kind != eggs.TooLarge && kind != eggs.Version {
+	if err == nil || IsUsage(err) || !PathKinds[kind] && kind != eggs.TooLarge {
 		return ErrorAt(p, err)
 	}
 	why := CauseText(err, kind)

@@ -7,8 +7,7 @@ import (
 	"eggsfs/wire"
 )
 
-// TestSharedDevices: doctor warns of disks on one device of one node. Simulated disks, and those of released nodes,
-// name no device.
+// TestSharedDevices: doctor warns of disks on one device of one node. Simulated disks name no device.
 func TestSharedDevices(t *testing.T) {
 	found := checkDevices([]*wire.NodeStatus{
 		{Id: 1, Disks: []*wire.DiskStatus{

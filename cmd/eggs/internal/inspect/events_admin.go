@@ -68,12 +68,10 @@ func NoticeGC(ctx context.Context, c *client.Client, flag string, args []string)
 		_, err := c.CallNode(limited, eggs.NodeID(n.Id), wire.MethodNotice, &wire.Notice{Text: text},
 			func() wire.Message { return &wire.Empty{} })
 		cancel()
-		switch {
-		case err == nil, eggs.KindOf(err) == eggs.Permission: // such a key cannot make the change either
+		if err == nil || eggs.KindOf(err) == eggs.Permission { // such a key cannot make the change either
 			return
-		case eggs.KindOf(err) != eggs.Unsupported:
-			failure = err
 		}
+		failure = err
 	}
 	if failure != nil {
 		fmt.Fprintln(display.Stderr, "eggs: this change is not recorded as an event:", display.ErrorText(failure))

@@ -41,20 +41,3 @@ func TestLosses(t *testing.T) {
 		}
 	}
 }
-
-// TestOldMountsWarning: the warning names the mounts that know no volumes and the clients that may be such, only.
-func TestOldMountsWarning(t *testing.T) {
-	harmless := []client.ConnectedClient{
-		{Program: "eggsfuse", MountPoint: "/new", Protocol: wire.VolumesVersion},
-		{Program: "eggss3", Protocol: wire.LinksVersion},
-	}
-	if text := oldMountsWarning(harmless); text != "" {
-		t.Errorf("without old mounts: %s", text)
-	}
-	text := oldMountsWarning(append(harmless,
-		client.ConnectedClient{Program: "eggsfuse", MountPoint: "/old", Host: "h", Protocol: wire.LinksVersion},
-		client.ConnectedClient{Address: "10.0.0.9", Protocol: 3}))
-	if strings.Count(text, "\n") != 3 || !strings.Contains(text, "/old on h") || !strings.Contains(text, "10.0.0.9") {
-		t.Errorf("with two old clients: %s", text)
-	}
-}

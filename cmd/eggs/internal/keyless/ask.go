@@ -24,9 +24,6 @@ import (
 	"eggsfs/internal/mount/mountctl"
 )
 
-// ErrOldMount is the error of a mount that does not have the attributes.
-var ErrOldMount = errors.New("the mount is too old to answer without a key: ask your administrator to upgrade it")
-
 var errNoAnswer = errors.New("past times, snapshots and mounts for NFS answer only with a key")
 
 // kinds decide the exit codes of system calls.
@@ -58,12 +55,9 @@ func Fail(op, p string, err error) error {
 	return &Error{op, p, eggs.KindOf(err), err}
 }
 
-// explain translates the errnos that package mountctl gives a meaning.
+// explain translates the errno that package mountctl gives a meaning.
 func explain(err error) error {
-	switch err {
-	case unix.ENOTSUP:
-		return ErrOldMount
-	case unix.ENODATA:
+	if err == unix.ENODATA {
 		return errNoAnswer
 	}
 	return err
@@ -119,12 +113,9 @@ func Policy(dir string) (mountctl.Policy, error) {
 	return p, Fail("read the policies of", dir, err)
 }
 
-// Budgets returns the budgets for the old versions in a directory. A mount of 0.6 knows none.
+// Budgets returns the budgets for the old versions in a directory.
 func Budgets(dir string) ([]history.Budget, error) {
 	all, err := get[[]history.Budget](dir, mountctl.BudgetsAttr)
-	if err == ErrOldMount {
-		return nil, nil
-	}
 	return all, Fail("read the budgets of", dir, err)
 }
 

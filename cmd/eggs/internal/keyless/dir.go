@@ -48,7 +48,7 @@ func (Tree) IsFatal(err error) bool {
 	case eggs.NoSpace, eggs.Timeout, eggs.Unavailable:
 		return true
 	}
-	return errors.Is(err, ErrOldMount) || errors.Is(err, errNoAnswer)
+	return errors.Is(err, errNoAnswer)
 }
 
 // Dir is a directory of a Tree.

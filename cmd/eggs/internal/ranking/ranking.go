@@ -51,8 +51,8 @@ func (r *Row) weight() float64 {
 	return load.Weight(ops, r.Read+r.Written)
 }
 
-// Rank returns the rows that have any load, the heaviest first, and the number of clients that send no reports.
-func Rank(by By, before, after Sample) (rows []Row, unreported int) {
+// Rank returns the rows that have any load, the heaviest first.
+func Rank(by By, before, after Sample) []Row {
 	groups := map[groupKey]*group{}
 	groupOf := func(k groupKey) *group {
 		if groups[k] == nil {
@@ -61,9 +61,6 @@ func Rank(by By, before, after Sample) (rows []Row, unreported int) {
 		return groups[k]
 	}
 	for _, c := range clientsOf(before, after) {
-		if !c.Reports {
-			unreported++
-		}
 		if by == ByClient && c.Requests > 0 {
 			groupOf(groupKey{client: c}).hosts[c.machine()] = 0
 		}
@@ -71,7 +68,7 @@ func Rank(by By, before, after Sample) (rows []Row, unreported int) {
 			groupOf(by.keyOf(c, m)).add(c, m)
 		}
 	}
-	rows = []Row{}
+	rows := []Row{}
 	for _, g := range groups {
 		g.Jobs, g.Users, g.Programs, g.Hosts = ranked(g.jobs), ranked(g.users), ranked(g.programs), ranked(g.hosts)
 		rows = append(rows, g.Row)
@@ -79,7 +76,7 @@ func Rank(by By, before, after Sample) (rows []Row, unreported int) {
 	slices.SortFunc(rows, func(a, b Row) int {
 		return cmp.Or(cmp.Compare(b.weight(), a.weight()), cmp.Compare(b.InFlight, a.InFlight))
 	})
-	return rows, unreported
+	return rows
 }
 
 // groupKey identifies a row. That of the row Others is zero.

@@ -19,15 +19,8 @@ type destinations struct {
 	isMount func(device uint64) bool // nil: isEggsMount
 }
 
-// numbersOf returns the inode numbers that mounts show for a directory: those before protocol 14 show its id.
-func numbersOf(id eggs.InodeID) []uint64 { return []uint64{id.Ino(), uint64(id)} }
-
 // add records a directory of the cluster.
-func (d *destinations) add(id eggs.InodeID) {
-	for _, n := range numbersOf(id) {
-		d.numbers.Store(n, true)
-	}
-}
+func (d *destinations) add(id eggs.InodeID) { d.numbers.Store(id.Ino(), true) }
 
 // hasLocal reports whether a local directory is one that add has recorded.
 func (d *destinations) hasLocal(info fs.FileInfo) bool {
@@ -43,9 +36,7 @@ func (d *destinations) addLocal(info fs.FileInfo) {
 }
 
 // has reports whether a directory of the cluster is one that addLocal has recorded.
-func (d *destinations) has(id eggs.InodeID) bool {
-	return slices.ContainsFunc(numbersOf(id), d.hasNumber)
-}
+func (d *destinations) has(id eggs.InodeID) bool { return d.hasNumber(id.Ino()) }
 
 func (d *destinations) hasNumber(n uint64) bool {
 	_, ok := d.numbers.Load(n)

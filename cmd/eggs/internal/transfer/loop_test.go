@@ -22,7 +22,6 @@ func TestDestinations(t *testing.T) {
 		same        bool
 	}{
 		{"on a mount", mount, id.Ino(), true},
-		{"on a mount of an earlier release", mount, uint64(id), true},
 		{"another directory of a mount", mount, id.Ino() + 4, false},
 		{"the same number on a local disk", disk, id.Ino(), false},
 	} {

@@ -56,9 +56,10 @@ func syncMount(o *cli.Options, path string) error {
 		return err
 	}
 	defer d.Close()
+	errOtherMount := fmt.Errorf("%s: not on a mount of EggsFS", cli.Quoted(path))
 	var at unix.Statfs_t
 	if err := unix.Fstatfs(int(d.Fd()), &at); err != nil || at.Type != unix.FUSE_SUPER_MAGIC {
-		return fmt.Errorf("%s: not on a mount of EggsFS", cli.Quoted(path))
+		return errOtherMount
 	}
 	// The fsync(2) does the waiting, so a command that is interrupted there leaves the loss to the next one.
 	if err = d.Sync(); err != nil && !errors.Is(err, unix.EIO) {
@@ -66,8 +67,11 @@ func syncMount(o *cli.Options, path string) error {
 	}
 	inspect.PrintLossItems(display.Stderr, unsyncedLosses(o, d)) // first, since the ioctl marks them as synced
 	answer := unix.IoctlSetInt(int(d.Fd()), mountctl.Sync, 0)
-	if answer == nil || errors.Is(answer, unix.ENOTTY) { // an older mount knows only fsync(2)
+	switch {
+	case answer == nil:
 		return err
+	case errors.Is(answer, unix.ENOTTY): // another FUSE file system
+		return errOtherMount
 	}
 	return fmt.Errorf("sync %s: %w: changes were lost or are not stored yet; "+
 		"see 'eggs status' or the mount's log, or compare them with their source",

@@ -40,9 +40,6 @@ func statusOfMounts(o *cli.Options, cmd *cobra.Command) error {
 	if len(mounts) == 0 {
 		return cli.NeedsKey("this machine has no mount of EggsFS for you", o.MissingKey())
 	}
-	if !slices.ContainsFunc(mounts, func(m keyless.Mount) bool { return m.Err != keyless.ErrOldMount }) {
-		return keyless.Fail("read the state of", mounts[0].Path, keyless.ErrOldMount)
-	}
 	r := mountsReport{
 		Health: "available", Problems: []statusProblem{}, Refused: []inspect.RefusalItem{},
 		Notes: []string{},
@@ -113,8 +110,6 @@ func problemOfMount(m keyless.Mount) statusProblem {
 		waiting = fmt.Sprintf("%s waiting, since %s", display.Count(m.Waiting, "call"), cli.LocalTime(m.Since))
 	}
 	switch {
-	case errors.Is(m.Err, keyless.ErrOldMount):
-		return statusProblem{What: m.Err.Error(), Code: "mount-too-old"}
 	case m.Err != nil:
 		return statusProblem{
 			What: m.Err.Error(), Doing: "ask your administrator to mount it again",

@@ -126,7 +126,7 @@ type statusProblem struct {
 	What        string `json:"what"`
 	Doing       string `json:"doing,omitempty"`
 	Unavailable bool   `json:"unavailable"`
-	Code        string `json:"code,omitempty"` // absent if an older node reports the problem
+	Code        string `json:"code,omitempty"`
 	Subject     string `json:"subject,omitempty"`
 }
 

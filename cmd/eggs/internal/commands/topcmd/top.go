@@ -36,7 +36,7 @@ processes have a row for each user and program. "python +2" is the heaviest of t
   OPS/s        requests of the kernel to mounts, and metadata requests of other clients
   READ/s       bytes of files, without what the kernel reads from a cache by itself
   IN FLIGHT    the mean number of operations in progress
-  REQUESTS/s   metadata requests that reach the nodes; also of clients that are too old to report
+  REQUESTS/s   metadata requests that reach the nodes, as these count them
   (others)     what is beyond a client's 16 heaviest rows, or has no known volume
 
 Clients report every 5 s, and are not verified. The volume / is all that is in no volume.

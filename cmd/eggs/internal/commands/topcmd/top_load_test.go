@@ -14,13 +14,13 @@ import (
 	"eggsfs/wire"
 )
 
-// loadedCluster has a job on two mounts, one of which has changed its node, and a released mount.
+// loadedCluster has a job on two mounts, one of which has changed its node, and a mount without a report yet.
 func loadedCluster(seconds uint64, job, program, host string) ranking.Sample {
 	mount := func(id uint64, host string, sequence uint64, rows ...*wire.LoadRow) *wire.ClientConnection {
 		return &wire.ClientConnection{
 			Address: host + ":1", Process: &wire.Process{Id: id, Host: host, Program: "eggsfuse"}, Since: 1,
-			Protocol: wire.LoadVersion, Requests: 10 * seconds,
-			Load: &wire.LoadReport{IntervalNs: 5e9, Sequence: sequence, Rows: rows},
+			Requests: 10 * seconds,
+			Load:     &wire.LoadReport{IntervalNs: 5e9, Sequence: sequence, Rows: rows},
 		}
 	}
 	training := &wire.LoadRow{
@@ -28,35 +28,34 @@ func loadedCluster(seconds uint64, job, program, host string) ranking.Sample {
 		Volume: 9, Ops: 5000, ReadBytes: 5 << 20, BusyNs: 20e9,
 	}
 	ls := &wire.LoadRow{Actor: &wire.Actor{Uid: new(uint32(0)), Program: "ls"}, Volume: uint64(eggs.Root), Ops: 60}
-	released := mount(3, "old", 0)
-	released.Protocol, released.Load = wire.MirrorsVersion, nil
+	fresh := mount(3, "new", 0)
+	fresh.Load = nil
 	return ranking.Sample{Time: time.Unix(int64(seconds), 0), ByNode: map[eggs.NodeID]*wire.ListClientsReply{
-		1: {CountsLoad: true, Connections: []*wire.ClientConnection{
-			mount(1, host, 2, training, ls, &wire.LoadRow{Ops: 1}), released,
+		1: {Connections: []*wire.ClientConnection{
+			mount(1, host, 2, training, ls, &wire.LoadRow{Ops: 1}), fresh,
 		}},
-		2: {CountsLoad: true, Connections: []*wire.ClientConnection{mount(1, host, 1, ls), mount(2, "gpu2", 1, training)}},
+		2: {Connections: []*wire.ClientConnection{mount(1, host, 1, ls), mount(2, "gpu2", 1, training)}},
 	}}
 }
 
 func TestTopBy(t *testing.T) {
-	const note = " 1 client cannot report jobs, users or volumes: see --by client"
 	for by, want := range map[ranking.By]string{
 		ranking.ByJob: `4711 1202 python gpu1 +1 2,000 2.0 MiB 0 B 8
 			- 0 ls gpu1 12 0 B 0 B 0
-			(others) - - gpu1 0.2 0 B 0 B 0` + note,
+			(others) - - gpu1 0.2 0 B 0 B 0`,
 		ranking.ByUser: `1202 4711 python gpu1 +1 2,000 2.0 MiB 0 B 8
 			0 - ls gpu1 12 0 B 0 B 0
-			(others) - - gpu1 0.2 0 B 0 B 0` + note,
+			(others) - - gpu1 0.2 0 B 0 B 0`,
 		ranking.ByVolume: `/ann 4711 1202 gpu1 +1 2,000 2.0 MiB 0 B 8
 			/ - 0 gpu1 12 0 B 0 B 0
-			(others) - - gpu1 0.2 0 B 0 B 0` + note,
+			(others) - - gpu1 0.2 0 B 0 B 0`,
 		ranking.ByClient: `gpu1 eggsfuse - (cluster key) 20 1,012 1.0 MiB 0 B 4
 			gpu2 eggsfuse - (cluster key) 10 1,000 1.0 MiB 0 B 4
-			old eggsfuse - (cluster key) 10 - - - -`,
+			new eggsfuse - (cluster key) 10 0 0 B 0 B 0`,
 	} {
 		table := func(job, program, host, volume string) string {
 			r := loadReport{By: by}
-			r.Rows, r.Unreported = ranking.Rank(by,
+			r.Rows = ranking.Rank(by,
 				loadedCluster(10, job, program, host), loadedCluster(12, job, program, host))
 			volumePathCache{0: "", eggs.Root: "/", 9: volume}.fill(t.Context(), nil, r.Rows)
 			var out strings.Builder
@@ -71,20 +70,15 @@ func TestTopBy(t *testing.T) {
 	}
 }
 
-// TestTopByOnReleasedNodes: a released cluster does not look idle, and neither does a half upgraded one.
-func TestTopByOnReleasedNodes(t *testing.T) {
-	watching := &wire.ClientConnection{Process: &wire.Process{Id: 1}, Protocol: wire.LoadVersion, Watches: true}
-	listed := private.Connections{
-		ByNode: map[eggs.NodeID]*wire.ListClientsReply{1: {Connections: []*wire.ClientConnection{watching}}},
+// TestTopByWithSilentNodes: a cluster whose nodes do not answer does not look idle.
+func TestTopByWithSilentNodes(t *testing.T) {
+	listed := private.Connections{Unanswered: map[eggs.NodeID]error{1: eggs.Unavailable}}
+	if _, err := loadSampleOf(listed); !errors.Is(err, eggs.Unavailable) {
+		t.Errorf("without an answer: %v", err)
 	}
-	if _, err := loadSampleOf(listed); !errors.Is(err, eggs.Unsupported) {
-		t.Errorf("a released cluster: %v", err)
-	}
-	listed.ByNode[2] = &wire.ListClientsReply{CountsLoad: true}
-	s, err := loadSampleOf(listed)
-	require.NoError(t, err)
-	if _, unreported := ranking.Rank(ranking.ByJob, ranking.Sample{}, s.Sample); unreported != 1 || len(s.unanswered) != 1 {
-		t.Errorf("%d clients without reports, missing nodes %v", unreported, s.unanswered)
+	listed.ByNode = map[eggs.NodeID]*wire.ListClientsReply{2: {}}
+	if s, err := loadSampleOf(listed); err != nil || len(s.unanswered) != 1 {
+		t.Errorf("with one answer: missing nodes %v, %v", s.unanswered, err)
 	}
 }
 
@@ -93,7 +87,7 @@ func TestTopByJobSeparatesUsersOfUnit(t *testing.T) {
 		later := loadedCluster(12, job, "python", "gpu1")
 		rows := later.ByNode[2].Connections[1].Load.Rows
 		rows[0] = &wire.LoadRow{Actor: &wire.Actor{Uid: new(uint32(7)), Job: job}, Ops: 1}
-		if got, _ := ranking.Rank(ranking.ByJob, loadedCluster(10, job, "python", "gpu1"), later); len(got) != want {
+		if got := ranking.Rank(ranking.ByJob, loadedCluster(10, job, "python", "gpu1"), later); len(got) != want {
 			t.Errorf("%s: %d rows, want %d", job, len(got), want)
 		}
 	}

@@ -75,7 +75,7 @@ func topOf(before, after *client.ClusterStatus) topReport {
 	return r
 }
 
-// fill puts in what was done between two counts. A node that has started meanwhile, or is too old, has none.
+// fill puts in what was done between two counts. A node that has started meanwhile has none.
 func (n *topNode) fill(before, after *wire.Work) {
 	seconds := time.Duration(after.GetTime() - before.GetTime()).Seconds()
 	if before == nil || after == nil || seconds <= 0 || after.Read < before.Read || after.Failed < before.Failed {
