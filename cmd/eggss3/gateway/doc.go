@@ -24,8 +24,8 @@
 //
 // A request of an account that has a user has a Person, and can do to a file only what that user can on a mount.
 // Gateway.permit decides that for the present (access.go), and package past for old versions. Lists omit the rest
-// (list_visible.go). Other requests ignore permissions, apart from the rules in service_accounts.go. A person's copy within
-// a bucket may be half of a rename, so it stays as closed as its source: see copy_access.go and copy_folders.go.
+// (list_visible.go). Other requests ignore permissions, apart from the rules in service_accounts.go. A person's copy
+// within a bucket may be half of a rename, so it stays as closed as its source: see copy_access.go and copy_folders.go.
 //
 // # Attributes of objects
 //

@@ -13,10 +13,10 @@ import (
 )
 
 // lifecycleSuffix follows the name of a bucket's settings in the name of its lifecycle configuration. That has a file
-// of its own, because released gateways drop the fields that they do not know when they change the settings.
+// of its own, because a gateway drops the fields that it does not know when it changes the settings.
 const lifecycleSuffix = ".lifecycle"
 
-// transitionAttr is an attribute of that file: the TransitionMinimum. Released gateways would refuse it in the XML.
+// transitionAttr is an attribute of that file: the TransitionMinimum. It is no part of the XML.
 const transitionAttr = "user.s3.transition-minimum"
 
 var errNoLifecycle = s3err.APIError{

@@ -13,8 +13,9 @@ import (
 	"eggsfs/internal/model/acl"
 )
 
-// The accounts without a user, which were all up to 0.7, ignore the permissions of files. This file has the exceptions
-// that they have in the directories of users. Persons need none of them: see access.go.
+// An account without a user ignores the permissions of files. Services have such accounts, and so has everybody whose
+// account was added up to 0.7. This file has their exceptions in the directories of users. Persons need none of them:
+// see access.go.
 
 // ofUsersSuffix is lifecycleSuffix for an empty file, which says that a bucket's directory belonged to a user or a
 // group before the account got it.

@@ -18,7 +18,7 @@ import (
 // inode, and S3 omits those on any other inode. An attribute that is set later, on a mount, is not in the record.
 const givenAttr = fileattr.S3Given // a digest of each such attribute, and the inode
 
-// knownStale are omitted without a record, which released gateways do not write, if the ETag is of another inode.
+// knownStale are omitted without a record, which early releases did not write, if the ETag is of another inode.
 var knownStale = []string{encodingAttr, "user.mtime", "user.md5chksum", "user.s3cmd-attrs"}
 
 // mayDescribe reports whether an attribute may depend on the contents: user metadata, and Content-Encoding.

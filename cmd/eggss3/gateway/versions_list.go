@@ -113,7 +113,7 @@ const noneFollows = "end"
 
 // markerAfter returns a marker that tells the place of versions[i] also once it is deleted, which the id of a null or
 // restored version would not. If the versions are not in the order of their times, because one was restored or a mount
-// has moved an older directory in, it names the next version too. Gateways of 0.1 don't understand that form.
+// has moved an older directory in, it names the next version too.
 func markerAfter(versions []version, i int) string {
 	t, rest := versions[i].position(), versions[i+1:]
 	ordered := !slices.ContainsFunc(versions[:i], func(v version) bool { return v.at < t }) &&

@@ -13,7 +13,7 @@ import (
 )
 
 // A bucket whose versioning is enabled gets the snapshot policy retention.UntilDeleted, unless somebody has chosen one
-// for it. That tag is the only record: older gateways drop the settings that they don't know. See docs/adr/0046.
+// for it. That tag is the only record. See docs/adr/0046.
 
 // defaultRetention is the snapshot policy of a cluster that sets none.
 var defaultRetention = eggs.DefaultPolicies(1, 1).Snapshot

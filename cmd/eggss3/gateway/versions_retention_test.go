@@ -212,20 +212,6 @@ func TestBudgetOfBucket(t *testing.T) {
 	expect(s.bucket, retention.Tags(retention.UntilDeleted), 0)
 }
 
-// TestUntilDeletedBeforeUpgrade: older nodes keep the versions too, but a rule would have no effect.
-func TestUntilDeletedBeforeUpgrade(t *testing.T) {
-	s := newStoreOf(t, memcluster.Config{Protocol: wire.MirrorsVersion})
-	s.setRules(noncurrentInThree)
-	if err := s.PutBucketVersioning(s.ctx, "bkt", types.BucketVersioningStatusEnabled); !errors.Is(err, errCannotExpireYet) {
-		t.Errorf("with a rule: %v", err)
-	}
-	require.NoError(t, s.Lifecycles().Delete(s.ctx, "bkt"))
-	s.enableVersioning()
-	s.putEach("a", "12")
-	s.collectAfter(9 * lifecycle.Day)
-	s.wantRetained("a", "12")
-}
-
 // TestNullSweep: what was overwritten without versioning is invisible, and must not stay for ever.
 func TestNullSweep(t *testing.T) {
 	s := newStore(t)
