@@ -14,7 +14,7 @@
 //	             leases, and answer lookups from their caches (holders.go)
 //	filesClient  writes, changes, copies, moves, deletes and restores files; knows where each of them must be
 //	linksClient  links, overwrites, renames, replaces, removes and restores files that it shares with others. One
-//	             holds leases, and one leaves its ended links to the collector, as released clients do
+//	             holds leases, and one leaves its ended links to the collector
 //	dirsClient   makes, moves, removes and restores directories, where others do too
 //	maintenance  the real collector, usage reporter and repair, on every node
 //	nemesis      deposes leaders, some without telling them; crashes nodes, which restart from their data, from a

@@ -382,14 +382,3 @@ func TestStepsResumeInTurn(t *testing.T) {
 		}
 	})
 }
-
-// TestNoLeasesBeforeAllKnowThem: a node of the previous version may be elected next, and would not wait for holders.
-func TestNoLeasesBeforeAllKnowThem(t *testing.T) {
-	defer func(v uint32) { wire.MaxVersion = v }(wire.MaxVersion)
-	wire.MaxVersion = 3
-	testLeases(t, func(x *leaseTest) {
-		if x.browse(x.leader(), 1, "name").Lease != nil {
-			t.Error("a directory is leased")
-		}
-	})
-}

@@ -36,9 +36,9 @@ type linkName struct {
 	gone   bool // the name certainly does not exist
 }
 
-// releasedClient returns a client that never learns of the links that it ends, as those of protocol 13. The collector
-// has to drop them.
-func (w *World) releasedClient(name uint64) *actor {
+// forgetfulClient returns a client that never learns of the links that it ends, like one that dies after each removal.
+// The collector has to drop them.
+func (w *World) forgetfulClient(name uint64) *actor {
 	return w.filteredClient(name, func(m wire.Message) wire.Message {
 		switch reply := m.(type) { // the trace and repeated requests keep the original
 		case *wire.ShardReply:

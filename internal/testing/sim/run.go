@@ -162,7 +162,7 @@ func (w *World) runClients(by clientCounts) {
 	other := w.client(name)
 	defer other.Close()
 	startWith(w.holder, func(c *actor) { c.soleClient(other, by.operations/4) })
-	for i, connect := range []func(uint64) *actor{w.holder, w.client, w.releasedClient} { // none writes behind
+	for i, connect := range []func(uint64) *actor{w.holder, w.client, w.forgetfulClient} { // none writes behind
 		startWith(connect, func(c *actor) {
 			c.settleIn(0, i == 0)
 			c.linksClient(by.operations / 2)

@@ -216,20 +216,20 @@ func (c *actor) removeEdges(at place) error {
 }
 
 // purge does what eggs gc --now does with a name. Its errors are expected: it reports all that it has to leave.
-func (c *actor) purge(dir eggs.InodeID, name string, released bool) {
+func (c *actor) purge(dir eggs.InodeID, name string, uncleared bool) {
 	k := &maintenance{actor: c, node: c.w.nodes[0], turns: map[eggs.GroupID]chan struct{}{}}
 	cfg := gc.Config{Client: k, Clock: k.node.clock, Facts: k.node.facts}
-	if released {
-		cfg.Client = releasedCollector{k}
+	if uncleared {
+		cfg.Client = unclearedCollector{k}
 	}
 	_, _ = gc.NewCollector(cfg).CollectNow(c.w.ctx, dir, name)
 }
 
-// releasedCollector never learns of presences, and so sends no clearance, as the collectors of protocol 15.
-type releasedCollector struct{ *maintenance }
+// unclearedCollector never learns of presences, and so sends no clearance. The shard must protect the snapshots itself.
+type unclearedCollector struct{ *maintenance }
 
 // Query sends a query to a shard.
-func (k releasedCollector) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
+func (k unclearedCollector) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
 	if list := q.GetListSnapshots(); list != nil {
 		list.Presences = false
 	}

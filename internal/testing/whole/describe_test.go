@@ -44,8 +44,8 @@ func describe(ctx context.Context, c client.API, root eggs.InodeID) (description
 
 // preserved formats the attributes that a snapshot preserves.
 func preserved(a client.Attr) string {
-	return fmt.Sprintf("%v mode=%o owner=%d:%d size=%d links=%d mtime=%d ctime=%d xattrs=%q symlink=%q holes=%v %v %v",
-		a.ID, a.Mode, a.UID, a.GID, a.Size, a.Links, a.Mtime, a.Ctime, a.Xattrs, a.Symlink, a.Holes, a.Special, a.HardLink)
+	return fmt.Sprintf("%v mode=%o owner=%d:%d size=%d links=%d mtime=%d ctime=%d xattrs=%q symlink=%q holes=%v %v",
+		a.ID, a.Mode, a.UID, a.GID, a.Size, a.Links, a.Mtime, a.Ctime, a.Xattrs, a.Symlink, a.Holes, a.Special)
 }
 
 // equals returns an error for each path that differs.

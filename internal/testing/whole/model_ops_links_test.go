@@ -255,7 +255,7 @@ func (m *model) checkLinkPolicies(anchor eggs.InodeID) {
 	}
 }
 
-// removeLinkLazily removes a link as a released client does, which leaves DropLink to the collector.
+// removeLinkLazily removes a link as a client does that then dies, and leaves DropLink to the collector.
 func (m *model) removeLinkLazily() {
 	v, ok := m.someVersion(isLink)
 	if !ok {
