@@ -67,6 +67,3 @@ if [ ! -d "$dir/released" ]; then
   cp -rL packaging/helm/eggsfs out/chart
   mv out "$dir/released"
 fi
-
-mkdir -p "$dir/released/chart-0.4"
-git -C "$repository" archive cbed5340:packaging/helm/eggsfs | tar x -C "$dir/released/chart-0.4"

@@ -10,8 +10,8 @@ import (
 )
 
 // rackFacts has racks with these numbers of nodes, each of which has disks of these classes.
-func rackFacts(protocol uint32, racks []int, classes ...uint8) *Facts {
-	f := &Facts{Protocol: protocol}
+func rackFacts(racks []int, classes ...uint8) *Facts {
+	f := &Facts{}
 	for rack, nodes := range racks {
 		for range nodes {
 			n := &NodeFact{Id: uint64(len(f.Nodes) + 1), Domain: fmt.Sprint("rack", rack)}
@@ -25,28 +25,27 @@ func rackFacts(protocol uint32, racks []int, classes ...uint8) *Facts {
 }
 
 // TestDefaultSpansOfFacts: many nodes get the widest layout that survives a rack, and spinning disks get no tiny
-// blocks. Neither happens before all nodes agree on it, nor for disks without a declared class.
+// blocks. Neither happens for disks without a declared class.
 func TestDefaultSpansOfFacts(t *testing.T) {
-	const now, hdd, flash = LargeClusterVersion, eggs.ClassHDD, eggs.ClassFlash
+	const hdd, flash = eggs.ClassHDD, eggs.ClassFlash
 	for _, x := range []struct {
 		facts *Facts
 		want  string // KiB:layout
 	}{
-		{rackFacts(now, []int{25, 25, 25, 25}, 0, 0), "128:1+2 32768:10+4"},
-		{rackFacts(now, []int{5, 5, 4}, 0, 0), "128:1+2 32768:8+4"},
-		{rackFacts(now, []int{7, 7}, 0, 0), "128:1+2 32768:4+4"},
-		{rackFacts(now, []int{14}, 0, 0), "128:1+2 32768:10+4"},
-		{rackFacts(now, []int{12, 1, 1}, 0, 0), "128:1+2 32768:4+2"},
-		{rackFacts(now, []int{4, 3, 3, 3}, 0, 0), "128:1+2 32768:4+2"},
-		{rackFacts(now, []int{1, 1, 1}, hdd), "1920:1+1 32768:2+1"},
-		{rackFacts(now, []int{1, 1}, hdd), "128:1+1 32768:1+1"},
-		{rackFacts(now, []int{1, 1, 1}, hdd, hdd, flash), "1920:1+2 3840:2+2 32768:4+2"},
-		{rackFacts(now, []int{1, 1, 1}, hdd, flash, flash, flash, flash), "128:1+2 32768:4+2"},
+		{rackFacts([]int{25, 25, 25, 25}, 0, 0), "128:1+2 32768:10+4"},
+		{rackFacts([]int{5, 5, 4}, 0, 0), "128:1+2 32768:8+4"},
+		{rackFacts([]int{7, 7}, 0, 0), "128:1+2 32768:4+4"},
+		{rackFacts([]int{14}, 0, 0), "128:1+2 32768:10+4"},
+		{rackFacts([]int{12, 1, 1}, 0, 0), "128:1+2 32768:4+2"},
+		{rackFacts([]int{4, 3, 3, 3}, 0, 0), "128:1+2 32768:4+2"},
+		{rackFacts([]int{1, 1, 1}, hdd), "1920:1+1 32768:2+1"},
+		{rackFacts([]int{1, 1}, hdd), "128:1+1 32768:1+1"},
+		{rackFacts([]int{1, 1, 1}, hdd, hdd, flash), "1920:1+2 3840:2+2 32768:4+2"},
+		{rackFacts([]int{1, 1, 1}, hdd, flash, flash, flash, flash), "128:1+2 32768:4+2"},
 		{
-			rackFacts(now, slices.Repeat([]int{1}, 14), hdd),
+			rackFacts(slices.Repeat([]int{1}, 14), hdd),
 			"128:1+2 1920:1+4 3840:2+4 7680:4+4 9600:8+4 32768:10+4",
 		},
-		{rackFacts(now-1, []int{25, 25, 25, 25}, hdd), "128:1+2 32768:4+2"},
 	} {
 		var routes Routes
 		routes.SetDefaultsFrom(x.facts)

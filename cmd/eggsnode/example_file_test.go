@@ -16,7 +16,6 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/node"
-	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/timerslack"
 )
@@ -127,7 +126,7 @@ func TestExitCode(t *testing.T) {
 		if code := exitCode(&eggs.Error{Kind: eggs.InUse, Err: &node.CloneError{}}); code != want {
 			t.Errorf("with NOTIFY_SOCKET=%s a clone ends with %d, want %d", socket, code, want)
 		}
-		if code := exitCode(&datadir.MigrationError{}); code != want {
+		if code := exitCode(&node.MigrationError{}); code != want {
 			t.Errorf("with NOTIFY_SOCKET=%s a refused migration ends with %d, want %d", socket, code, want)
 		}
 		if code := exitCode(eggs.E("", eggs.Permission, "")); code != exitFailure {

@@ -15,6 +15,9 @@ type (
 	Disk   = config.Disk
 )
 
+// MigrationError is the refusal of old data; see package datadir.
+type MigrationError = datadir.MigrationError
+
 // Roles and defaults; see package config.
 const (
 	RoleMeta   = config.RoleMeta

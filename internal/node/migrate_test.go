@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/node/config"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -54,7 +55,7 @@ func TestMigrationDecision(t *testing.T) {
 				}
 			})
 			before := filesOf(t, cfg.Data)
-			cfg.Migrate, cfg.HoldProtocol = c.migrate, c.hold
+			cfg.Network, cfg.Upgrade = wire.Machine, config.Upgrade{Migrate: c.migrate, HoldProtocol: c.hold}
 			n, err := openDataDir(t, cfg)
 			if c.refusal == "" {
 				require.NoError(t, err)

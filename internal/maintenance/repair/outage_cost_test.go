@@ -36,22 +36,18 @@ func TestCostOf(t *testing.T) {
 		{"one of three that are down is lost", outage{Down: d[:3]}, outage{Gone: d[:1]}, none, one, none},
 		{"the file is lost already", outage{Gone: d[:3]}, outage{Gone: d[3:4]}, none, none, none},
 	} {
-		for _, protocol := range []uint32{6, wire.MaxVersion} {
-			got, err := repair.CostOf(bg, c, x.present, x.further)
-			if err != nil || got.Lost != x.lost || got.Unreadable != x.unreadable || got.Degraded != x.degraded ||
-				slices.Contains(got.Examples, id) != (x.unreadable == one) {
-				t.Errorf("%s, protocol %d: %+v, %v", x.name, protocol, got, err)
-			}
+		got, err := repair.CostOf(bg, c, x.present, x.further)
+		if err != nil || got.Lost != x.lost || got.Unreadable != x.unreadable || got.Degraded != x.degraded ||
+			slices.Contains(got.Examples, id) != (x.unreadable == one) {
+			t.Errorf("%s: %+v, %v", x.name, got, err)
 		}
 	}
 	_, err := c.Shard(bg, id.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{
 		MarkDamaged: &wire.MarkDamaged{File: uint64(id), Damaged: spans[0].BlockIDs()[:1]},
 	}})
 	require.NoError(t, err)
-	for _, protocol := range []uint32{6, wire.MaxVersion} {
-		if got, err := repair.CostOf(bg, c, outage{}, outage{Gone: d[1:3]}); err != nil || got.Lost != one {
-			t.Errorf("a third block is damaged, protocol %d: %+v, %v", protocol, got, err)
-		}
+	if got, err := repair.CostOf(bg, c, outage{}, outage{Gone: d[1:3]}); err != nil || got.Lost != one {
+		t.Errorf("a third block is damaged: %+v, %v", got, err)
 	}
 }
 

@@ -49,9 +49,9 @@ func (s Setup) migrate(ctx context.Context, id *Identity, key *auth.Key) error {
 	case protocol >= wire.MinVersion: // this node was down while the others went ahead
 	case oldPeer != "":
 		return refuse("the node at " + oldPeer + " still runs an older release")
-	case !s.Config.Migrate:
+	case !s.Config.Upgrade.Migrate:
 		return refuse("no other node reports a newer protocol")
-	case s.Config.HoldProtocol:
+	case s.Config.Upgrade.HoldProtocol:
 		return refuse("EGGS_HOLD_PROTOCOL is set, although a migration can't be rolled back")
 	default:
 		protocol = wire.MaxVersion

@@ -20,25 +20,20 @@ import (
 
 const usualRate = 10 << 20
 
-// ring is five nodes on hosts with equal links. Node 2 is released, and node 5 shares the host of node 4.
+// ring is the nodes 1, 3, 4 and 5 on hosts with equal links. Node 5 shares the host of node 4.
 type ring struct {
 	net      *memnet.Network
 	monitors []*Monitor
 	moved    atomic.Uint64
-	refused  atomic.Int64 // dials of the released node
 }
 
 func newRing(t *testing.T) *ring {
 	r := &ring{net: memnet.New(1)}
 	var all []Peer
-	for i := 1; i <= 5; i++ {
+	for _, i := range []int{1, 3, 4, 5} {
 		all = append(all, Peer{ID: eggs.NodeID(i), Addr: fmt.Sprintf("10.0.0.%d:%d", min(i, 4), i)})
 	}
-	released := all[1]
 	for i, self := range all {
-		if self == released {
-			continue
-		}
 		r.net.SetRate(hostOf(self.Addr), usualRate)
 		r.start(t, New(Config{
 			Self: self, Moved: r.moved.Load, Network: r.net.Host(hostOf(self.Addr)),
@@ -46,10 +41,6 @@ func newRing(t *testing.T) *ring {
 			Counters: func(net.Conn) (Counters, error) { return Counters{}, nil },
 			Event:    func(_, text string) { t.Log(text) }, Logger: slog.New(slog.DiscardHandler),
 			Dial: func(ctx context.Context, network wire.Network, addr string) (net.Conn, error) {
-				if addr == released.Addr {
-					r.refused.Add(1)
-					return nil, eggs.E("tls", eggs.Version, "the peer does not serve this protocol")
-				}
 				return network.Dial(ctx, addr)
 			},
 		}))
@@ -101,16 +92,13 @@ func TestSlowLinkIsNamed(t *testing.T) {
 	})
 }
 
-// TestIdleCluster: it gets no bursts. Released nodes are asked once, and nodes on the same host are passed over.
+// TestIdleCluster: it gets no bursts. Nodes on the same host are passed over.
 func TestIdleCluster(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		r := newRing(t)
 		time.Sleep(2 * time.Minute)
 		if n := r.net.Traffic("10.0.0.3").StreamBytes; n == 0 || n >= minBurstBytes {
 			t.Errorf("an idle node has moved %d bytes", n)
-		}
-		if n := r.refused.Load(); n != 1 {
-			t.Errorf("the released node was dialed %d times", n)
 		}
 		for i, want := range []eggs.NodeID{3, 4, 1, 1} {
 			if got := r.monitors[i].Status().Peer; got.ID != want {

@@ -9,12 +9,6 @@ var directoryRaces = []Race{
 			"if s.t.rec.OneStep || OFF && isOneStep(s.e.c.machine.Facts().Protocol, s.t.rec.Request, 0) {"),
 	},
 	{
-		"a step of several verbs reaches a leader that writes an older version", "cdc", "TestShardLearnsVersionLate",
-		"checkStepVersion answers Unavailable",
-		cut("raftshard/steps.go", "s.version() >= wire.SmallFilesVersion {",
-			"s.version() >= wire.SmallFilesVersion || OFF {"),
-	},
-	{
 		"eviction before a transaction of one step", "cdc", "TestFenceThroughCoordinator",
 		"the step names the registrations in both directories",
 		cut("cdc/registrations.go", "if s.t.rec.OneStep {", "if s.t.rec.OneStep && !OFF {"),

@@ -141,8 +141,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"change that waits for a holder, and a new leader", "internal/testing/sim", "TestChangeOfEarlierTerm",
 		"an entry names the term in which the holders were asked, and does nothing in another",
-		cut("raftshard/leases.go", "if s.version() < wire.LeaseVersion {\n\t\treturn 0",
-			"if s.version() < wire.LeaseVersion || OFF {\n\t\treturn 0"),
+		cut("raftshard/prepare.go", "Request: req, Term: t.term,",
+			"Request: req, Term: map[bool]uint64{false: t.term}[OFF],"),
 	},
 	{
 		"late copy of a change that its client gave up", "internal/testing/sim", "TestLateCopyOfChange",
@@ -156,12 +156,6 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 		"doSteps answers a step that would have to wait",
 		cut("raftshard/steps.go", "changes[i].Wait(soon)",
 			"changes[i].Wait(map[bool]context.Context{false: soon, true: ctx}[OFF])"),
-	},
-	{
-		"node of the version before is elected", "internal/testing/sim", "TestNoLeasesBeforeAllKnowThem",
-		"grant leases nothing before the cluster's version has leases",
-		cut("raftshard/leases.go", "b.GetHolder() == 0 || s.version() < wire.LeaseVersion ||",
-			"b.GetHolder() == 0 || s.version() < wire.LeaseVersion && !OFF ||"),
 	},
 	{
 		"look-up by one thread while another changes the same", "internal/model/lease", "TestLocalChange",

@@ -81,9 +81,4 @@ var linkCountRaces = []Race{
 		"checkRestorable refuses to replace a link",
 		cut("raftshard/link_end.go", "case old.GetAnchor() != 0:", "case old.GetAnchor() != 0 && !OFF:"),
 	},
-	{
-		"a link moves to a shard whose leader has not learned of the upgrade", "raftshard", "TestLinkWaitsForUpgrade",
-		"checkProtocol has the coordinator retry",
-		cut("internal/model/verbs/shard_cells.go", "m.GetAnchor() != 0", "m.GetAnchor() != 0 && !OFF"),
-	},
 }

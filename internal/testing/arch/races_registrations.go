@@ -72,7 +72,7 @@ var registrationRaces = []Race{
 		off("raftshard/fence.go", "most = purgeWithTries"),
 	},
 	{
-		"entry of protocol 7 after the first registration", "raftshard", "TestRegistrationsDuringUpgrade",
+		"entry of protocol 7 after the first registration", "raftshard", "TestOldEntryRespectsRegistration",
 		"registrations are looked at from the state's version on, not the entry's",
 		cut("raftshard/apply_registrations.go", "return g.a.version() >= wire.RegistrationVersion",
 			"return g.a.version() >= wire.RegistrationVersion && (!OFF || g.a.entry.Version == g.a.version())"),

@@ -14,11 +14,6 @@ var volumeRaces = []Race{
 			"case statestore.SessionAnswered:\n\t\tif OFF && r.Confinement.GetOverStored() {\n\t\t\tbreak\n\t\t}"),
 	},
 	{
-		"a step for a volume reaches a leader that writes an older version", "raftshard", "TestLeaderBehindVolumes",
-		"checkProtocol answers Unavailable",
-		cut("raftshard/compat.go", "if needed == 0 {", "if needed == 0 || OFF && needed == wire.VolumesVersion {"),
-	},
-	{
 		"a confined key sends the heartbeats of a silent client", "raftshard", "TestHeartbeatUnderBorrowedID",
 		"heartbeat ignores a client that has registrations of other keys",
 		cut("raftshard/eviction.go", "|| in.registeredByOthers(client) {",
