@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -94,7 +95,13 @@ func TestMkdirsLeaveRegistrations(t *testing.T) {
 		setShards(t, admin, eggs.Root, true)
 		home := mkdir(t, admin, eggs.Root, "anna")
 		c := w.ClientWith(client.Options{Lease: true})
-		shardsOfNew(t, c, home, "", limit)
+		const programs = 32 // the registrations of one would be idle and end before it reached the limit
+		var wg sync.WaitGroup
+		for i := range programs {
+			dir := mkdir(t, c, home, fmt.Sprint(i))
+			wg.Go(func() { shardsOfNew(t, c, dir, "", limit*7/8/programs) })
+		}
+		wg.Wait()
 		all, err := admin.Registrations(bg, 0, c.ID())
 		must(t, err)
 		if n := len(all); n < limit/4 || n > limit*3/4 {

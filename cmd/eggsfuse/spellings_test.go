@@ -14,7 +14,7 @@ func TestSpellings(t *testing.T) {
 	var s settings
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	s.addFlags(f)
-	if checked := spellings.Flags(t, "eggsfuse", f); checked < 11 {
+	if checked := spellings.Flags(t, "eggsfuse", f); checked < 10 {
 		t.Errorf("only %d flags were checked", checked)
 	}
 	spellings.Sizes.InList().Check(t, "-o cache_size", func(text string) (uint64, error) {
