@@ -74,5 +74,11 @@ func leasedBlocks(r keys, shard eggs.ShardID) map[eggs.BlockID]bool {
 		}
 		return nil
 	})
+	eachDeferredErase(r, func(b eggs.BlockID) { delete(leased, b) }) // the survey lists them without a file too
 	return leased
+}
+
+// eachDeferredErase calls f with the blocks that a disk has yet to erase, although their span is gone.
+func eachDeferredErase(r keys, f func(eggs.BlockID)) {
+	each(r, 'X', func(k, _ []byte) { f(eggs.BlockID(u64(k[9:]))) })
 }

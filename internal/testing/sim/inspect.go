@@ -43,9 +43,11 @@ func (w *World) report(g eggs.GroupID, faults []*wire.Fault) {
 	}
 }
 
-// checkBlocks checks that certified blocks are on their disks (21), and that disks have no other blocks (24).
+// checkBlocks checks that certified blocks are on their disks (21), and that disks have no other blocks (24) than
+// those whose erase the shard has recorded as deferred.
 func (w *World) checkBlocks(r keys, shard eggs.ShardID) {
 	known := leasedBlocks(r, shard)
+	eachDeferredErase(r, func(b eggs.BlockID) { known[b] = true })
 	w.eachSpan(r, func(s storedSpan) {
 		lost := 0
 		for _, l := range s.locations {

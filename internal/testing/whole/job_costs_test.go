@@ -28,7 +28,7 @@ var jobCosts = map[string]string{
 	"constant": `watchClocks watchMembers stayEnrolled watchClones disks.watch releaseDisks watchDisks watchReady
 		logWaiting reportDisks watchMinutes watchLinks watchOutages watchStopped retryStopped`,
 	"by changes": "reportUsage tasks.safety.Run collect repair.scheduler.Run",
-	"by files":   "upgradeParity scrub runBackups tasks.searcher.Run recheckDamage",
+	"by files":   "upgradeParity runBackups tasks.searcher.Run recheckDamage",
 }
 
 func TestJobsHaveCostClasses(t *testing.T) {
