@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/client"
@@ -44,11 +45,21 @@ func (w *World) filteredClient(name uint64, filter func(wire.Message) wire.Messa
 
 func (w *World) newActor(name uint64, o client.Options) *actor {
 	o.Router, o.Self, o.Clock = w.routes, self, w.now
-	o.Random = func() uint64 { return w.seed.of('r', name, uint64(w.now())) }
+	// New draws the ids of the holder and of the registrations at one instant. If they were equal, their streams of
+	// recalls would replace each other.
+	var draws atomic.Uint64
+	var started atomic.Bool
+	o.Random = func() uint64 {
+		if !started.Load() {
+			return w.seed.of('r', name, uint64(w.now()), draws.Add(1))
+		}
+		return w.seed.of('r', name, uint64(w.now()))
+	}
 	c, err := client.New(o)
 	if err != nil {
 		panic(err)
 	}
+	started.Store(true)
 	return &actor{
 		Client: c, stream: &stream{seed: w.seed, id: w.seed.of('a', name)}, w: w, id: name,
 		leased: map[eggs.ShardID][]uint64{},
