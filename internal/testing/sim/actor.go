@@ -73,6 +73,8 @@ func groupOf(m wire.Message) eggs.GroupID {
 		return eggs.GroupID(q.Shard)
 	case *wire.ShardQuery:
 		return eggs.GroupID(q.Shard)
+	case *wire.Heartbeat: // the client then asks the leaders of the other shards
+		return eggs.GroupID(q.Shards[0])
 	}
 	return eggs.CDCGroup
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
 
@@ -174,6 +175,13 @@ func (r *replica) serve(ctx context.Context, what wire.Message) (wire.Message, e
 		return r.shard.Do(ctx, q)
 	case *wire.ShardQuery:
 		return r.shard.Query(ctx, q)
+	case *wire.Heartbeat:
+		return raftshard.Heartbeat(ctx, q, func(id eggs.ShardID) *raftshard.Shard {
+			if id.Group() != r.g.id {
+				return nil
+			}
+			return r.shard
+		}), nil
 	case *wire.CdcRequest:
 		return r.cdc.Do(ctx, q)
 	case *wire.CdcQuery:
