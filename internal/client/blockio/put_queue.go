@@ -17,6 +17,9 @@ const (
 	// maxJoinedRequests is how many requests with small blocks a user has in flight to one disk. One is sent while
 	// the disk syncs the other.
 	maxJoinedRequests = 2
+	// maxSingleRequests replaces it for a disk without segments, which cannot join puts, for singleTime.
+	maxSingleRequests = 16
+	singleTime        = time.Minute
 	// maxGatherTime bounds how long puts wait for an announced one, which may have turned to other disks.
 	maxGatherTime = 5 * time.Millisecond
 )
@@ -63,9 +66,10 @@ type queueKey struct {
 func (p *blockPut) key() queueKey { return queueKey{diskOf(p.cert), flow.UserOf(p.ctx)} }
 
 type putQueue struct {
-	waiting  []*blockPut
-	inFlight int
-	sending  progress.Meter // of the requests in flight
+	waiting     []*blockPut
+	inFlight    int
+	singleUntil time.Time
+	sending     progress.Meter // of the requests in flight
 }
 
 // gathering holds puts back until all that were announced have arrived. It is guarded by putQueues.mu.
@@ -155,10 +159,26 @@ func (qs *putQueues) release(d queueKey) {
 	q.dispatch()
 }
 
+// stopJoining gives each block of a disk a request of its own for a while.
+func (qs *putQueues) stopJoining(d queueKey) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	q := qs.of(d)
+	q.singleUntil = time.Now().Add(singleTime)
+	q.dispatch()
+}
+
 // dispatch makes as many requests of the waiting puts as may be in flight.
 func (q *putQueue) dispatch() {
-	for ; q.inFlight < maxJoinedRequests && len(q.waiting) > 0; q.inFlight++ {
-		n := joinable(q.waiting)
+	limit, single := maxJoinedRequests, !q.singleUntil.IsZero() && time.Now().Before(q.singleUntil)
+	if single {
+		limit = maxSingleRequests
+	}
+	for ; q.inFlight < limit && len(q.waiting) > 0; q.inFlight++ {
+		n := 1
+		if !single {
+			n = joinable(q.waiting)
+		}
 		r := &putRequest{puts: slices.Clone(q.waiting[:n]), done: make(chan struct{})}
 		r.ctx, r.cancel = context.WithCancel(q.sending.Observe(r.puts[0].ctx))
 		q.waiting = slices.Delete(q.waiting, 0, n)

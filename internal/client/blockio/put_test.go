@@ -213,8 +213,9 @@ func TestRefusedJoinedPuts(t *testing.T) {
 		failed map[uint64]eggs.Kind
 		sizes  map[int]int
 	}{
-		eggs.NoSpace:    {map[uint64]eggs.Kind{1: eggs.NoSpace, 2: eggs.NoSpace}, map[int]int{2: 2}},
-		eggs.Permission: {nil, map[int]int{2: 2, 1: 2}},
+		eggs.NoSpace:     {map[uint64]eggs.Kind{1: eggs.NoSpace, 2: eggs.NoSpace}, map[int]int{2: 2}},
+		eggs.Permission:  {nil, map[int]int{2: 2, 1: 2}},
+		eggs.Unsupported: {nil, map[int]int{2: 1, 1: 4}}, // a disk without segments, such as one on ZFS
 	} {
 		runPuts(t, func(r *putRig) {
 			r.refuse = func(blocks []uint64) error {

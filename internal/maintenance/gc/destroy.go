@@ -79,18 +79,10 @@ func (g *Collector) destroyAll(ctx context.Context, ids []eggs.InodeID, t *tally
 }
 
 func (g *Collector) noteResult(d *destruction, t *tally) {
-	switch {
-	case d.err == nil:
+	if d.err == nil {
 		g.left.Forget(d.file)
-	case eggs.KindOf(d.err) == eggs.BadDisk:
-		g.left.Failed(d.file)
-		t.add(func(r *Report) {
-			r.Left++
-			r.reason(d.err.Error())
-		})
-	default:
-		t.check(d.err)
 	}
+	t.check(d.err)
 }
 
 // destroy destroys a batch of files in lockstep: it condemns a span of each, erases all their blocks, and repeats.

@@ -21,8 +21,7 @@ type Report struct {
 	// Deferred counts the blocks that silent or failing disks will erase when they work again.
 	Deferred int `json:"deferred_blocks,omitempty"`
 
-	Left   int  `json:"left"`             // files whose blocks could not be erased now
-	Failed int  `json:"failed"`           // steps that failed for another reason
+	Failed int  `json:"failed"`           // steps
 	Locked bool `json:"locked,omitempty"` // object locks kept versions from being purged
 	// Retained says that named snapshots kept versions or directories from being purged.
 	Retained bool     `json:"retained,omitempty"`
@@ -45,9 +44,6 @@ func (r Report) String() string {
 	if r.Deferred > 0 {
 		s += "; silent or failing disks will erase " + display.Count(r.Deferred, "block") + " when they work again"
 	}
-	if r.Left > 0 {
-		s += "; left " + display.Count(r.Left, "file") + " for later"
-	}
 	if r.Failed > 0 {
 		s += "; " + display.Count(r.Failed, "step") + " failed"
 	}
@@ -66,7 +62,6 @@ func (r *Report) Add(o Report) {
 	r.Blocks += o.Blocks
 	r.Links += o.Links
 	r.Deferred += o.Deferred
-	r.Left += o.Left
 	r.Failed += o.Failed
 	r.Locked, r.Retained = r.Locked || o.Locked, r.Retained || o.Retained
 	for _, why := range o.Reasons {
@@ -74,16 +69,16 @@ func (r *Report) Add(o Report) {
 	}
 }
 
-// follow adds the report of the next round over the same things: what is left is what that one left.
+// follow adds the report of the next round over the same things: only its failures remain.
 func (r *Report) follow(next Report) {
-	r.Left, r.Failed = 0, 0
+	r.Failed = 0
 	r.Add(next)
 }
 
 // err is nil unless the collection had to leave something.
 func (r Report) err(op string) error {
 	switch {
-	case r.Failed > 0 || r.Left > 0:
+	case r.Failed > 0:
 		return eggs.E(op, eggs.Unavailable, r.String())
 	case r.Locked || r.Retained:
 		return eggs.E(op, eggs.Permission, r.String())

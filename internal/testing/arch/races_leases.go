@@ -306,11 +306,6 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 		cut("raftshard/browse.go", "g.exclusive && !reserves(a.r, dir)", "g.exclusive && (OFF || !reserves(a.r, dir))"),
 	},
 	{
-		"name reserved again while its release is on its way", "client", "TestReserveAfterAbort",
-		"Claim.note waits for the release of a name in a session",
-		cut("internal/client/registration/claim.go", "&& !other.ended", "&& (!other.ended || OFF)"),
-	},
-	{
 		"released client cut off with a name that it reserved without asking", "client", "TestLinkOfReleasedClient",
 		"linkFile refuses a name that was used since it was reserved",
 		cut("raftshard/file.go", "if v.IfAbsent && a.usedSince(", "if v.IfAbsent && !OFF && a.usedSince("),

@@ -257,7 +257,7 @@ func (m *model) purge(dir string) {
 	report, err := gc.NewCollector(gc.Config{Client: m.client}).CollectNow(m.ctx, eggs.Root, path.Base(dir))
 	held := m.all(func(v version) bool { return isProtected(v) && !v.current && v.within(dir) })
 	switch {
-	case m.disturbed && report.Left+report.Failed > 0 && err != nil: // it says that blocks are not erased yet
+	case m.disturbed && report.Failed > 0 && err != nil: // it says that blocks are not erased yet
 	case len(held) == 0 && report.Retained && len(m.snapshots) > 0: // a former name of a file, or a version in an anchor
 		m.refused(err, eggs.Permission)
 	case len(held) == 0:

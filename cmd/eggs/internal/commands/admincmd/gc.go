@@ -17,7 +17,6 @@ import (
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
-	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/space"
 )
@@ -72,16 +71,12 @@ and counts those blocks as deferred. It fails if it has to leave a file.
 			default:
 				r, err = collect(ctx, c, g, a, transient, now)
 			}
-			if r.Left > 0 && eggs.KindOf(err) == eggs.Unavailable {
-				err = cli.WithAdvice(err, fmt.Sprintf("the space of %s is freed when their disks can erase blocks "+
-					"again, or are retired: see 'eggs status'", display.Count(r.Left, "file")))
-			}
 			if !lost && r.Retained && !r.Locked && eggs.KindOf(err) == eggs.Permission {
 				err = cli.WithAdvice(err, "named snapshots retain some of it: see 'eggs snapshot list'")
 			}
 			if o.JSON() {
 				err = cmp.Or(err, cli.PrintJSON(r))
-			} else if err == nil || r.Any() || r.Left > 0 || r.Retained {
+			} else if err == nil || r.Any() || r.Retained {
 				o.Say("%s", r)
 			}
 			return err
@@ -154,7 +149,7 @@ func collectNow(ctx context.Context, o *cli.Options, c *client.Client, g *gc.Col
 	for _, n := range names {
 		r, failed := purge.Collect(ctx, n.Dir, n.Name)
 		sum.Add(r)
-		if err = cmp.Or(err, cli.ErrorAt(n.Path, failed)); failed != nil && r.Left == 0 && !r.Retained && !r.Locked {
+		if err = cmp.Or(err, cli.ErrorAt(n.Path, failed)); failed != nil && !r.Retained && !r.Locked {
 			break // what has to stay at one path does not keep the others from being freed
 		}
 	}
