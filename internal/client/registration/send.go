@@ -434,7 +434,7 @@ func unregisterVerb(v *wire.Unregister) *wire.Verb {
 // mu is held.
 func (t *Table) unregister(id *wire.RegistrationId) {
 	shard := eggs.InodeID(id.Dir).Shard()
-	if _, running := t.ended[shard]; running || t.cfg.RPC.Go(func() { t.unregisterAll(shard) }) {
+	if _, running := t.ended[shard]; running || t.goSend(uint64(shard), func() { t.unregisterAll(shard) }) {
 		t.ended[shard] = append(t.ended[shard], id)
 	}
 }

@@ -340,14 +340,6 @@ func (a *apply) choice() *wire.Choice {
 		off("raftshard/edge.go", "a.archive(p, old, true)"),
 	},
 	{
-		"two writers of one name that must be new", "client", "TestSessionReservation",
-		"reserve refuses a name that another session has reserved",
-		cut("raftshard/apply_lease.go",
-			"if r != nil && !mine {\n\t\treturn nil, p.fail(eggs.Exist, \"the name is reserved\")\n\t}\n\tif !mine",
-			"if r != nil && !mine && !OFF {\n"+
-				"\t\treturn nil, p.fail(eggs.Exist, \"the name is reserved\")\n\t}\n\tif !mine"),
-	},
-	{
 		"block service restarting elsewhere with the same disk", "client", "TestDisksServedElsewhere",
 		"Reader.readSpan tries again while disks are out of reach, by the newest cluster map",
 		cut("internal/client/fileread/reader.go", "if eggs.KindOf(err) != eggs.Unavailable {",

@@ -292,8 +292,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"two clients reserve a name, and the first one's lease has lapsed", "client", "TestExclusiveOutlivesLease",
 		"Claim.obtain returns when the shard has the reservation or the delegation",
-		cut("internal/client/registration/claim.go", "if c.Session != nil {\n\t\treturn c.reserveInSession",
-			"if OFF {\n\t\treturn nil\n\t}\n\tif c.Session != nil {\n\t\treturn c.reserveInSession"),
+		cut("internal/client/registration/claim.go", "\tif !c.Exclusive {\n\t\td.claims[c]",
+			"\tif OFF && c.Exclusive {\n\t\treturn nil\n\t}\n\tif !c.Exclusive {\n\t\td.claims[c]"),
 	},
 	{
 		"change under the lease of the last leader, after the next one has asked for all", "internal/model/lease",

@@ -19,8 +19,8 @@ var mountLinkRaces = []Race{
 	{
 		"an overwrite is published after the first link", "internal/mount/vfs", "TestFirstLinkDuringOverwrite",
 		"the publish names the version that it replaces",
-		cut("internal/mount/vfs/succession.go", "if at.inAnchor() || !f.fs.supportsLinks() ||",
-			"if OFF || at.inAnchor() || !f.fs.supportsLinks() ||"),
+		cut("internal/mount/vfs/succession.go", "if at.inAnchor() || !failed",
+			"if OFF || at.inAnchor() || !failed"),
 	},
 	{
 		"a first link between the lookup and the unlink of an open file", "internal/mount/vfs",

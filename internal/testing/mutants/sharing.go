@@ -45,8 +45,8 @@ var Sharing = []SharingBug{
 			"s, ok := p.shownAs(dir)\n\t\tif !ok {", "s, ok := p.shownAs(dir)\n\t\tif !ok || OFF && depth > 0 {")),
 	// A version replaces one that another mount has published since the lookup.
 	sharingBug("publish-replaces-any-version", "writers", "acknowledged bytes are kept",
-		patch.Replace("internal/mount/vfs/succession.go", "|| f.isGuarded())\n",
-			"|| f.isGuarded())\n\t\tif OFF {\n\t\t\tnext.Replaces = 0\n\t\t}\n")),
+		patch.Replace("internal/mount/vfs/succession.go", "\treturn next, nil\n}\n\n// prepareSuccession",
+			"\tif OFF {\n\t\tnext.Replaces = 0\n\t}\n\treturn next, nil\n}\n\n// prepareSuccession")),
 	// A holder gives up bytes that it has not published.
 	sharingBug("recall-publishes-nothing", "ranks", "a rank reads all earlier writes",
 		patch.Replace("internal/mount/vfs/lease_recall.go", "|| !f.conflictsWith(q) {",

@@ -68,7 +68,8 @@
 // Each random choice is a function of what is being decided, never a stream that goroutines share. So it does not
 // matter in which order the runtime wakes goroutines at the same instant. Instants are nanoseconds, so few events share
 // one. Those that would are staggered: transactions whose responses came in one batch (cdc.Config.Jitter), the requests
-// of background work (maintenance.inTurn), and the operations of a write-behind batch (World.scheduleOperation).
+// of background work (maintenance.inTurn), and the operations of a write-behind batch and the requests of a client's
+// registrations (World.scheduleOperation).
 // Requests that have waited together in a shard are staggered by their next call of the group (group.resume), which
 // must precede their next change of shared state. A request is not sent if its context ends at the same instant
 // (deliver).

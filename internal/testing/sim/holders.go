@@ -11,7 +11,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -54,7 +53,6 @@ func (w *World) holderOptions(name uint64) client.Options {
 			return w.holderSends(ctx, name, req)
 		},
 	}
-	private.Options(&o).Schedule = func(op uint64) { w.scheduleOperation(name, op) }
 	return o
 }
 
