@@ -37,7 +37,7 @@ type featureUpgrade struct {
 // The nodes of the source are then upgraded one by one, followed by the replica and the mirror's process. At each step,
 // old and new programs read and change what the release has stored, and the mirror delivers the changes.
 func featuresDuringUpgrade(t *testing.T, r release) {
-	needs.Programs(t, "setfacl", "setfattr", "setpriv")
+	needs.Programs(t, "setfacl", "setfattr", "setpriv", "curl")
 	u := &featureUpgrade{
 		t: t, r: r, key: filepath.Join(t.TempDir(), "ann.key"), mirrorLog: filepath.Join(t.TempDir(), "mirror.log"),
 		source:  scenario.StartOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB"),
@@ -114,14 +114,14 @@ func (u *featureUpgrade) mountVolume(bin string) *cluster.Mount {
 	return m
 }
 
-// sh runs a script for the source cluster, with the functions of linkAssertions.
+// sh runs a script for the source cluster, with the functions of assertions.
 func (u *featureUpgrade) sh(script string) {
 	u.t.Helper()
 	scenario.Sh(u.t,
 		"export EGGS_CLUSTER=%s EGGS_KEY_FILE=%s; oldeggs=%s/eggs neweggs=%s/eggs key=%s old=%s new=%s step=%d\n"+
 			"umask 022; cd %s\n%s\n%s", strings.Join(u.source.Addrs(), ","), u.source.Key(), u.r.bin,
 		scenario.Binaries(), u.key,
-		u.old, u.now, len(u.snapshots), u.t.TempDir(), linkAssertions, script)
+		u.old, u.now, len(u.snapshots), u.t.TempDir(), assertions, script)
 }
 
 // step reads the volume and all its snapshots, changes it, and waits for the mirror.
@@ -224,9 +224,7 @@ func (u *featureUpgrade) finish() {
 	u.expectTree(promoted.Dir+"/copy", u.snapshots[len(u.snapshots)-1])
 	u.sh("cd " + promoted.Dir + `/copy; echo promoted >a/log; holds b/log promoted`)
 
-	whole, err := u.source.MountOf(scenario.Binaries())
-	require.NoError(t, err)
-	t.Run("S3", (&linkUpgrade{c: u.source, r: u.r, old: whole, now: whole}).checkGateway)
+	u.checkGateway()
 
 	for _, c := range []*cluster.Cluster{u.source, u.replica} {
 		for _, bin := range []string{u.r.bin, scenario.Binaries()} {
@@ -235,6 +233,35 @@ func (u *featureUpgrade) finish() {
 		}
 	}
 }
+
+// checkGateway reads links through the release's gateway, before and after a change through another name, and deletes
+// one.
+func (u *featureUpgrade) checkGateway() {
+	u.t.Helper()
+	g, err := u.source.StartGateway(u.t.Context())
+	require.NoError(u.t, err)
+	whole, err := u.source.MountOf(scenario.Binaries())
+	require.NoError(u.t, err)
+	u.sh(s3Function(g) + "bucket=" + whole.Dir + `/bucket
+		$neweggs mkdir /bucket; $neweggs policy set /bucket files=changeable; mkdir $bucket/a
+		echo first >$bucket/a/small; head -c 3000000 /dev/urandom >$bucket/a/large; cp -al $bucket/a $bucket/b
+		s3 'bucket?list-type=2' >list; grep '<Key>b/large</Key>' list; equal $(grep -o '<Size>3000000<' list | wc -l) 2
+		for d in a b; do s3 bucket/$d/large | cmp - $bucket/a/large; equal $(s3 bucket/$d/small) first; done
+		echo second >>$bucket/a/small; s3 bucket/b/small >small; holds small first second
+		s3 bucket/b/small -X DELETE; test ! -e $bucket/b/small; $neweggs gc; names 1 $bucket/a/small`)
+}
+
+// s3Function defines the shell function s3, which sends a signed request. It takes a path and curl's arguments.
+func s3Function(g cluster.Gateway) string {
+	return fmt.Sprintf(`s3() { curl -sS --fail-with-body --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u '%s:%s' \
+		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "%s/$1" "${@:2}"; }; `, g.Access, g.Secret, g.URL)
+}
+
+const assertions = `set -E -o pipefail; trap 'echo "FAILED in line $LINENO: $BASH_COMMAND"' ERR
+	equal() { [ "$1" = "$2" ] || { echo "FAILED in line ${BASH_LINENO[-1]}: got '$1', want '$2'"; exit 1; }; }
+	holds() { equal "$1: $(xargs <"$1")" "$1: $(echo "${@:2}")"; }
+	names() { local n=$1 f; shift; for f; do equal "$f: $(stat -c %h "$f")" "$f: $n"; done; }
+	refused() { if (eval "$1") 2>error; then equal "$1 succeeds" "an error"; fi; }`
 
 // storeFeatures gives user 1001 access by ACLs, and user 1002 none.
 const storeFeatures = `$oldeggs mkdir /outside; cd $old; mkdir a b team

@@ -12,7 +12,7 @@ import (
 )
 
 // openFiles stay open on the released mount during a whole upgrade: a write-once stream, and a file that is changed in
-// place if the release can do that.
+// place.
 type openFiles struct {
 	*upgrade
 	random *rand.ChaCha8
@@ -29,10 +29,9 @@ type openFile struct {
 const openWriteBytes = 3 << 20
 
 func openFilesOn(u *upgrade) *openFiles {
-	o := &openFiles{upgrade: u, random: rand.NewChaCha8([32]byte{1}), files: []*openFile{{path: "/open-stream"}}}
-	if u.protocol6 != nil {
-		o.files = append(o.files, &openFile{path: changeableDir + "/open-table", overlap: openWriteBytes / 2})
-	}
+	o := &openFiles{upgrade: u, random: rand.NewChaCha8([32]byte{1}), files: []*openFile{
+		{path: "/open-stream"}, {path: changeableDir + "/open-table", overlap: openWriteBytes / 2},
+	}}
 	for _, f := range o.files {
 		var err error
 		f.File, err = os.OpenFile(u.old+f.path, os.O_WRONLY|os.O_CREATE, 0o644)

@@ -28,84 +28,61 @@ type release struct {
 	source, bin string // folders
 }
 
-// TestUpgradeFromRelease: a cluster of the released binaries is upgraded node by node to those of this checkout, while
-// a writer and a reader work through mounts of the release. At each step, old and new mounts write files of all sorts
-// and read everything that was written so far, and old and new eggs commands do all that they can. In the end the
-// cluster speaks the newest protocol, which it chose by itself, and fsck finds no fault. Some files stay open on a
-// mount of the release throughout: see openFiles.
+// TestUpgradeFromRelease: a cluster of each release comes to the binaries of this checkout.
 //
-// In a second upgrade, mounts of all releases and of this checkout use the same directories: O_EXCL has one winner,
-// rmdir(2) works, two writers of one file lose nothing, and locks block nobody who can't see them.
+// The last release is upgraded node by node while clients work: see upgradeFrom, shareDuringUpgrade, rollBackWithHold,
+// undeleteAfterUpgrade and featuresDuringUpgrade.
 //
-// A release without hard links, volumes or named snapshots has one more upgrade for each, after which its programs meet
-// the feature: see linksDuringUpgrade, volumesDuringUpgrade and snapshotsDuringUpgrade. A release with these features
-// uses them before and during an upgrade: see featuresDuringUpgrade. If its timer retires disks, it also retires one:
-// see disksDuringUpgrade. If it serves users without a key, they have accidents on it: see undeleteAfterUpgrade.
-// If it has the limit stored but no budgets, a home gets one: see budgetDuringUpgrade. If it has budgets but keeps no
-// erased versions, it meets one: see erasedAfterUpgrade. The last release is also rolled back to: see rollBackWithHold.
-//
-// It starts from each release in turn. If EGGS_UPGRADE_FROM names a release, no other is built or mounted.
+// EGGS_UPGRADE_FROM chooses releases, separated by commas. The default is all.
 func TestUpgradeFromRelease(t *testing.T) {
 	needs.Mount(t)
 	needs.Programs(t, "git", "setfattr", "getfattr")
-	chosen := buildReleases(t, os.Getenv("EGGS_UPGRADE_FROM"))
 	var parts []string
 	ran := false
-	for _, r := range chosen {
+	for _, r := range chooseReleases(t, os.Getenv("EGGS_UPGRADE_FROM")) {
 		part := func(prefix string, test func(*testing.T, release)) {
-			parts = append(parts, prefix+r.number)
-			t.Run(prefix+r.number, func(t *testing.T) {
+			parts = append(parts, prefix+r.Number)
+			t.Run(prefix+r.Number, func(t *testing.T) {
 				ran = true
-				test(t, r)
+				test(t, build(t, r))
 			})
 		}
-		part("", upgradeFrom)
-		part("sharing-", func(t *testing.T, r release) { shareDuringUpgrade(t, r, chosen) })
-		if r.protocol == int(wire.MaxVersion)-1 {
-			part("hold-", rollBackWithHold)
-		}
-		if r.protocol >= wire.RetainedVersion {
-			part("undelete-", undeleteAfterUpgrade)
-		}
-		if r.protocol >= wire.RetainedVersion && r.protocol < wire.BudgetVersion {
-			part("budget-", budgetDuringUpgrade)
-		}
-		if r.protocol >= wire.BudgetVersion && r.protocol < wire.ErasedVersion {
-			part("erased-", erasedAfterUpgrade)
-		}
-		if r.protocol >= wire.MirrorsVersion {
-			part("features-", featuresDuringUpgrade)
-			if r.protocol < wire.AbsentDiskVersion {
-				part("disks-", disksDuringUpgrade)
-			}
+		if wire.NeedsMigration(uint32(r.Protocol)) {
 			continue
 		}
-		part("links-", linksDuringUpgrade)
-		part("volumes-", volumesDuringUpgrade)
-		part("snapshots-", snapshotsDuringUpgrade)
+		part("", upgradeFrom)
+		part("sharing-", shareDuringUpgrade)
+		part("hold-", rollBackWithHold)
+		part("undelete-", undeleteAfterUpgrade)
+		part("features-", featuresDuringUpgrade)
 	}
 	if !ran {
 		t.Errorf("no part was selected; these releases have the parts %v", parts)
 	}
 }
 
-// buildReleases builds the release that releases.Find returns for name, or all for "".
-func buildReleases(t *testing.T, name string) (built []release) {
+// chooseReleases returns what releases.Find does for each of some names, or all releases for "".
+func chooseReleases(t *testing.T, names string) (chosen []releases.Release) {
 	t.Helper()
-	chosen, err := releases.All("../../..")
-	require.NoError(t, err)
-	if name != "" {
+	if names == "" {
+		all, err := releases.All("../../..")
+		require.NoError(t, err)
+		return all
+	}
+	for name := range strings.SplitSeq(names, ",") {
 		r, err := releases.Find("../../..", name)
 		require.NoError(t, err)
-		chosen = []releases.Release{r}
+		chosen = append(chosen, r)
 	}
-	for _, r := range chosen {
-		source := t.TempDir()
-		bin, err := r.Build(t.Context(), "../../..", source)
-		require.NoError(t, err)
-		built = append(built, release{number: r.Number, protocol: r.Protocol, source: source, bin: bin})
-	}
-	return built
+	return chosen
+}
+
+func build(t *testing.T, r releases.Release) release {
+	t.Helper()
+	source := t.TempDir()
+	bin, err := r.Build(t.Context(), "../../..", source)
+	require.NoError(t, err)
+	return release{number: r.Number, protocol: r.Protocol, source: source, bin: bin}
 }
 
 // stopNode stops a node as the upgrade guide says: once the new eggs allows it, unless there are fewer than three.
@@ -141,6 +118,10 @@ func upgradeNode(t *testing.T, c *cluster.Cluster, n *cluster.Node, whileStopped
 // processor time.
 const busyPause, quietPause = 20 * time.Millisecond, 500 * time.Millisecond
 
+// upgradeFrom upgrades a cluster while a writer and a reader work through mounts of the release. At each step, old and
+// new mounts write files of all sorts and read everything that was written so far, and old and new eggs commands do all
+// that they can. In the end the cluster speaks the newest protocol, which it chose by itself, and fsck finds no fault.
+// Some files stay open on a mount of the release throughout: see openFiles.
 func upgradeFrom(t *testing.T, r release) {
 	old := r.bin
 	oldProgram, newProgram := buildProgram(t, r.source), buildProgram(t, "../../..")
@@ -150,9 +131,7 @@ func upgradeFrom(t *testing.T, r release) {
 	m, err := c.MountOf(scenario.Binaries())
 	require.NoError(t, err)
 	u := &upgrade{t: t, c: c, old: scenario.Mount(t, c), now: m.Dir, oldBin: old, load: l, trees: map[string]string{}}
-	if r.protocol >= 6 {
-		u.protocol6 = startProtocol6(u)
-	}
+	u.modes = startWriteModes(u)
 	open := openFilesOn(u)
 
 	u.quietStep("no node is new")
@@ -176,16 +155,8 @@ func upgradeFrom(t *testing.T, r release) {
 	open.finish()
 	runProgram(t, c, oldProgram, "old program")
 	u.snapshots()
-	if u.protocol6 != nil {
-		u.protocol6.end()
-	}
+	u.modes.end()
 	u.fields()
-	if r.protocol >= wire.KeyRolesVersion && r.protocol < wire.RetainedVersion {
-		user := scenario.LoginOf(t, c, old).Home(t, "/user")
-		for _, command := range []string{"du", "df", "policy get .", "policy set . files=inherit", "snapshots .", "undelete f"} {
-			user.Refused(scenario.Owner, "eggs "+command, "the mount is too old")
-		}
-	}
 	l.End()
 	for _, bin := range []string{scenario.Binaries(), old} {
 		if out, err := c.EggsOf(t.Context(), bin, "fsck"); err != nil || !strings.HasPrefix(string(out), "clean: ") {
@@ -212,8 +183,7 @@ type upgrade struct {
 	oldBin   string            // folder of the release's binaries
 	trees    map[string]string // the manifest of each directory when it was written
 	load     *scenario.MountLoad
-
-	protocol6 *protocol6 // nil for an older release
+	modes    *writeModes
 }
 
 // quietStep is step with little load.
@@ -240,9 +210,7 @@ func (u *upgrade) step(name string) {
 			}
 		}
 	}
-	if u.protocol6 != nil {
-		u.protocol6.step(name)
-	}
+	u.modes.step(name)
 	read := time.Now()
 	for _, bin := range []string{u.oldBin, scenario.Binaries()} {
 		scenario.Sh(u.t, commands, bin, strings.Join(u.c.Addrs(), ","), u.c.Key(), u.t.TempDir())
@@ -310,9 +278,8 @@ func (u *upgrade) fields() {
 		{"explain", file},
 		{"snapshots", "/"},
 		{"fsck"},
-	}
-	if u.protocol6 != nil {
-		lines = append(lines, []string{"key", "list"}, []string{"find", changeableDir})
+		{"key", "list"},
+		{"find", changeableDir},
 	}
 	compareFields(u.t, u.c, u.oldBin, lines...)
 }

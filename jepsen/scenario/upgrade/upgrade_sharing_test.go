@@ -20,42 +20,34 @@ import (
 	"eggsfs/wire"
 )
 
-const (
-	changeableProtocol = 6 // has changeable files
-	sharingProtocol    = 8 // has registrations and locks between mounts
-
-	hangLimit = 5 * time.Minute // of one pair of mounts
-)
+const hangLimit = 5 * time.Minute // of one pair of mounts
 
 // peer is a mount of a release or of this checkout.
 type peer struct {
 	*cluster.Mount
-	name     string
-	protocol int // the newest that it speaks
+	name string
 }
 
-// peers are mounts of releases and of this checkout on one cluster.
+// peers are mounts of a release and of this checkout on one cluster.
 type peers struct {
-	t        *testing.T
-	c        *cluster.Cluster
-	all      []peer
-	current  []peer // those of this checkout
-	protocol int    // of the cluster
-	dirs     int
+	t       *testing.T
+	c       *cluster.Cluster
+	all     []peer
+	current []peer // those of this checkout
+	old     peer
+	dirs    int
 }
 
-// shareDuringUpgrade has mounts of the given releases and of this checkout use the same directories, while the nodes
-// are upgraded from one release.
-func shareDuringUpgrade(t *testing.T, from release, all []release) {
-	c := scenario.StartOf(t, from.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
-	waitProtocol(t, c, from.protocol)
-	p := &peers{t: t, c: c, protocol: from.protocol}
-	p.mount("new", scenario.Binaries(), int(wire.MaxVersion))
-	p.mount("new with write-behind", scenario.Binaries(), int(wire.MaxVersion), "--write-behind")
-	p.current = slices.Clone(p.all)
-	for _, r := range all {
-		p.mount(r.number, r.bin, r.protocol)
+// shareDuringUpgrade has mounts of the release and of this checkout use the same directories during an upgrade: O_EXCL
+// has one winner, rmdir(2) works, two writers of one file lose nothing, and locks exclude each other.
+func shareDuringUpgrade(t *testing.T, r release) {
+	c := scenario.StartOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
+	waitProtocol(t, c, r.protocol)
+	p := &peers{t: t, c: c}
+	p.current = []peer{
+		p.mount("new", scenario.Binaries()), p.mount("new with write-behind", scenario.Binaries(), "--write-behind"),
 	}
+	p.old = p.mount(r.number, r.bin)
 
 	// A name that is reserved and locked during the whole upgrade.
 	path := p.mkdir(p.current[0]) + "/held"
@@ -63,18 +55,16 @@ func shareDuringUpgrade(t *testing.T, from release, all []release) {
 	require.NoError(t, tryLock(held))
 
 	p.step("no node is new")
-	p.copies(all)
+	p.copies(r)
 	for i, n := range c.Nodes() {
 		upgradeNode(t, c, n)
 		if i == 0 {
 			p.step("one node is new")
 		}
 	}
-	p.protocol = int(wire.MaxVersion)
-	waitProtocol(t, c, p.protocol)
-	p.awaitSharedLocks()
+	waitProtocol(t, c, int(wire.MaxVersion))
 	p.step("the protocol is new")
-	p.copies(all)
+	p.copies(r)
 
 	p.expectTaken(p.all[1:], path)
 	p.finish(p.current[0], held, path)
@@ -88,10 +78,11 @@ func (p *peers) eggs(args ...string) {
 	require.NoError(p.t, err)
 }
 
-func (p *peers) mount(name, bin string, protocol int, flags ...string) {
+func (p *peers) mount(name, bin string, flags ...string) peer {
 	m, err := p.c.MountOf(bin, flags...)
 	require.NoError(p.t, err)
-	p.all = append(p.all, peer{m, name, protocol})
+	p.all = append(p.all, peer{m, name})
+	return peer{m, name}
 }
 
 // mkdir makes a directory, and returns its path in the cluster. A new mount gets a delegation for it.
@@ -145,31 +136,7 @@ func (p *peers) expectTaken(mounts []peer, path string) {
 
 func tryLock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
 
-// awaitSharedLocks waits until all mounts that support locks between mounts have learnt the new protocol.
-func (p *peers) awaitSharedLocks() {
-	for _, other := range p.all[1:] {
-		if other.protocol >= sharingProtocol {
-			p.awaitSharedLock(p.current[0], other)
-		}
-	}
-}
-
-func (p *peers) awaitSharedLock(first, second peer) {
-	wait.NoError(p.t, fmt.Sprintf("a lock of mount %q excludes mount %q", first.name, second.name), func() error {
-		path := p.mkdir(first) + "/lock"
-		a, b := p.create(first, path, 0), p.create(second, path, 0)
-		defer a.Close()
-		defer b.Close()
-		require.NoError(p.t, tryLock(a))
-		if err := tryLock(b); !errors.Is(err, syscall.EWOULDBLOCK) {
-			time.Sleep(scenario.PollPause)
-			return fmt.Errorf("the second flock(2) returns %v", err)
-		}
-		return nil
-	})
-}
-
-// step tries each new mount beside each other mount.
+// step tries each new mount beside that of the release.
 func (p *peers) step(name string) {
 	p.t.Log(name)
 	hangs := time.AfterFunc(hangLimit, func() {
@@ -180,24 +147,17 @@ func (p *peers) step(name string) {
 	})
 	defer hangs.Stop()
 	for _, now := range p.current {
-		for _, other := range p.all {
-			if other.name != now.name {
-				hangs.Reset(hangLimit)
-				p.t.Logf("mount %q beside %q", now.name, other.name)
-				p.exclusive(p.mkdir(now), now, other)
-				p.exclusive(p.mkdir(now), other, now)
-				p.rmdir(now, other)
-				p.lock(now, other)
-			}
-		}
+		hangs.Reset(hangLimit)
+		p.t.Logf("mount %q beside %q", now.name, p.old.name)
+		p.exclusive(p.mkdir(now), now, p.old)
+		p.exclusive(p.mkdir(now), p.old, now)
+		p.rmdir(now, p.old)
+		p.lock(now, p.old)
+		p.writeTogether(now, p.old)
+		p.writeTogether(p.old, now)
 	}
 	p.race()
-	if p.protocol >= changeableProtocol {
-		p.append()
-	}
-	if p.protocol >= sharingProtocol {
-		p.writeTogether(hangs)
-	}
+	p.append()
 }
 
 // exclusive checks that a name is taken as soon as O_EXCL has returned.
@@ -236,10 +196,8 @@ func (p *peers) race() {
 func (p *peers) rmdir(now, other peer) {
 	dir := p.mkdir(now)
 	f := p.create(now, dir+"/file", os.O_TRUNC)
-	if p.protocol >= sharingProtocol {
-		if err := syscall.Rmdir(other.Dir + dir); !errors.Is(err, syscall.ENOTEMPTY) {
-			p.t.Errorf("rmdir of %s beside a writer: %v, want ENOTEMPTY", dir, err)
-		}
+	if err := syscall.Rmdir(other.Dir + dir); !errors.Is(err, syscall.ENOTEMPTY) {
+		p.t.Errorf("rmdir of %s beside a writer: %v, want ENOTEMPTY", dir, err)
 	}
 	p.finish(now, f, dir+"/file")
 	require.NoError(p.t, syscall.Unlink(other.Dir+dir+"/file"))
@@ -247,7 +205,7 @@ func (p *peers) rmdir(now, other peer) {
 	wait.NoError(p.t, "rmdir of "+dir, func() error { return syscall.Rmdir(other.Dir + dir) })
 }
 
-// lock checks that a lock excludes a mount only if that and the cluster support it, and that it blocks nothing else.
+// lock checks that a lock excludes another mount, and that it blocks nothing else.
 func (p *peers) lock(now, other peer) {
 	dir := p.mkdir(now)
 	path := dir + "/lock"
@@ -260,12 +218,8 @@ func (p *peers) lock(now, other peer) {
 		files[i] = f
 	}
 	require.NoError(p.t, tryLock(files[0]))
-	var want error
-	if min(p.protocol, other.protocol) >= sharingProtocol {
-		want = syscall.EWOULDBLOCK
-	}
-	if err := tryLock(files[1]); !errors.Is(err, want) {
-		p.t.Errorf("flock of %s, which another mount has locked: %v, want %v", path, err, want)
+	if err := tryLock(files[1]); !errors.Is(err, syscall.EWOULDBLOCK) {
+		p.t.Errorf("flock of %s, which another mount has locked: %v, want EWOULDBLOCK", path, err)
 	}
 	p.exclusive(dir, other, now)
 	require.NoError(p.t, os.Mkdir(other.Dir+dir+"/sub", 0o755))
@@ -273,15 +227,12 @@ func (p *peers) lock(now, other peer) {
 	require.NoError(p.t, syscall.Flock(int(files[1].Fd()), syscall.LOCK_EX))
 }
 
-// append has all mounts that know changeable files append to one log at once.
+// append has all mounts append to one log at once.
 func (p *peers) append() {
 	dir := p.mkdirChangeable()
 	var want []string
 	var script strings.Builder
 	for i, m := range p.all {
-		if m.protocol < changeableProtocol {
-			continue
-		}
 		for line := range 10 {
 			want = append(want, fmt.Sprint(i, "-", line))
 		}

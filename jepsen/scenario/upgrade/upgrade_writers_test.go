@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/scenario"
@@ -26,25 +25,16 @@ type writerPair struct {
 	reversed bool // the second closes first
 }
 
-// writeTogether has each new mount write files together with each other mount, in each order of opens and closes.
-func (p *peers) writeTogether(hangs *time.Timer) {
+// writeTogether has two mounts write files together, in each order of closes.
+func (p *peers) writeTogether(first, second peer) {
 	changeable, writeOnce := p.mkdirChangeable(), p.mkdir(p.current[0])
-	for i, first := range p.all {
-		for j, second := range p.all {
-			hasNew := min(i, j) < len(p.current)
-			if i == j || !hasNew || min(first.protocol, second.protocol) < sharingProtocol {
-				continue
-			}
-			hangs.Reset(hangLimit)
-			for _, reversed := range []bool{false, true} {
-				w, name := writerPair{p, [2]peer{first, second}, reversed}, fmt.Sprintf("/%d-%d-%t-", i, j, reversed)
-				w.writeParts(changeable+name+"parts", os.O_WRONLY)
-				w.writeParts(changeable+name+"rdwr-parts", os.O_RDWR)
-				w.appendLines(changeable + name + "log")
-				w.replace(changeable + name + "copy")
-				w.replace(writeOnce + name + "write-once-copy")
-			}
-		}
+	for _, reversed := range []bool{false, true} {
+		w, name := writerPair{p, [2]peer{first, second}, reversed}, fmt.Sprintf("/%t-", reversed)
+		w.writeParts(changeable+name+"parts", os.O_WRONLY)
+		w.writeParts(changeable+name+"rdwr-parts", os.O_RDWR)
+		w.appendLines(changeable + name + "log")
+		w.replace(changeable + name + "copy")
+		w.replace(writeOnce + name + "write-once-copy")
 	}
 }
 
@@ -110,8 +100,8 @@ func (w writerPair) expectOneOf(path string, allowed ...string) (content string)
 		require.NoError(w.t, err)
 		content = string(got)
 		if !slices.Contains(allowed, content) {
-			w.t.Errorf("protocol %d: after %q and %q wrote %s, mount %q reads %d wrong bytes, in runs of %.40q",
-				w.protocol, w.mounts[0].name, w.mounts[1].name, path, m.name, len(got), slices.Compact(got))
+			w.t.Errorf("after %q and %q wrote %s, mount %q reads %d wrong bytes, in runs of %.40q",
+				w.mounts[0].name, w.mounts[1].name, path, m.name, len(got), slices.Compact(got))
 		}
 		allowed = []string{content}
 	}

@@ -25,9 +25,9 @@ const (
 	behindDir     = "/write-behind"
 )
 
-// protocol6 is the part of an upgrade that needs a release of protocol 6: changeable files, joined files, directories
-// in byte order, keys with a role, and write-behind. Its first data is stored by released nodes only.
-type protocol6 struct {
+// writeModes is the part of an upgrade that uses changeable files, joined files, directories in byte order, keys with a
+// role, and write-behind. Its first data is stored by released nodes only.
+type writeModes struct {
 	*upgrade
 	behind  string // a released mount with --write-behind and a client key
 	keys    string // the folder of the key files
@@ -39,10 +39,10 @@ type protocol6 struct {
 	log     *os.File          // open on the released mount during the whole upgrade
 }
 
-func startProtocol6(u *upgrade) *protocol6 {
+func startWriteModes(u *upgrade) *writeModes {
 	t := u.t
 	t.Helper()
-	p := &protocol6{
+	p := &writeModes{
 		upgrade: u, keys: t.TempDir(), library: scenario.Library(t, u.c), random: rand.NewChaCha8([32]byte{}),
 		files: map[string][]byte{},
 	}
@@ -71,20 +71,20 @@ func startProtocol6(u *upgrade) *protocol6 {
 	return p
 }
 
-func (p *protocol6) bytes(size int) []byte {
+func (p *writeModes) bytes(size int) []byte {
 	data := make([]byte, size)
 	_, _ = p.random.Read(data)
 	return data
 }
 
-func (p *protocol6) create(mount, path string, size int) {
+func (p *writeModes) create(mount, path string, size int) {
 	p.t.Helper()
 	p.files[path] = p.bytes(size)
 	require.NoError(p.t, os.WriteFile(mount+path, p.files[path], 0o644))
 }
 
 // step uses each feature, and then reads all that was written so far through every mount.
-func (p *protocol6) step(name string) {
+func (p *writeModes) step(name string) {
 	t := p.t
 	t.Helper()
 	mounts := []string{p.old, p.now, p.behind}
@@ -114,7 +114,7 @@ func (p *protocol6) step(name string) {
 }
 
 // change overwrites a part of a changeable file, and appends to it.
-func (p *protocol6) change(mount, path string) {
+func (p *writeModes) change(mount, path string) {
 	t := p.t
 	t.Helper()
 	f, err := os.OpenFile(mount+path, os.O_WRONLY, 0)
@@ -131,7 +131,7 @@ func (p *protocol6) change(mount, path string) {
 }
 
 // join makes a file of two parts and lists its directory in byte order, as the gateway for S3 does.
-func (p *protocol6) join(name string) {
+func (p *writeModes) join(name string) {
 	t, ctx := p.t, p.t.Context()
 	t.Helper()
 	var parts []client.Part
@@ -164,7 +164,7 @@ func (p *protocol6) join(name string) {
 }
 
 // checkKeys verifies that the keys which the release made or revoked keep their permissions.
-func (p *protocol6) checkKeys() {
+func (p *writeModes) checkKeys() {
 	p.t.Helper()
 	for _, x := range []struct {
 		key, line string
@@ -188,7 +188,7 @@ func (p *protocol6) checkKeys() {
 }
 
 // end closes the log, and restores a file that was changed and removed before the upgrade.
-func (p *protocol6) end() {
+func (p *writeModes) end() {
 	t := p.t
 	t.Helper()
 	require.NoError(t, p.log.Close())
