@@ -27,24 +27,13 @@ func (e *env) makeHome(ctx context.Context, c *rig) error {
 		"mkdir -p " + home,
 		"policy set " + home + " quota=100GiB",
 		"policy set /home files=changeable snapshot=7d",
+		"policy set /home shards=per-subdirectory",
+		"policy set " + home + " history=200GiB",
 	} {
 		if _, err := c.Eggs(ctx, strings.Fields(args)...); err != nil {
 			return err
 		}
 	}
-	if _, err := c.Eggs(ctx, "policy", "set", "/home", "shards=per-subdirectory"); err != nil && e.programs == e.bin {
-		return err // releases before 0.8 refuse it
-	}
-	_, err := c.Eggs(ctx, "policy", "set", home, "history=200GiB")
-	if err == nil || e.programs == e.bin {
-		return err
-	}
-	// The guide of 0.6 has stored instead, and those of earlier releases have only the quota.
-	limits := "quota and stored"
-	if _, err := c.Eggs(ctx, "policy", "set", home, "stored=300GiB"); err != nil {
-		limits = "quota"
-	}
-	e.rep.describe("baseline's home", "limited by "+limits+", since it refuses history")
 	return nil
 }
 

@@ -75,7 +75,7 @@ func (e *env) hosts() []host {
 var (
 	peerSystems = []string{"seaweedfs", "juicefs", "writeback", "cephfs"}
 
-	// baselineSystems are also measured with the baseline. Releases up to 0.6 have no direct_io.
+	// baselineSystems are also measured with the baseline.
 	baselineSystems = []string{"library", "mount", "behind"}
 )
 

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"eggsfs/jepsen/releases"
+	"eggsfs/wire"
 )
 
 // build is the programs of one version of EggsFS, and what was measured with them.
@@ -43,6 +44,9 @@ func (e *env) programsOf(ctx context.Context, name string) (string, error) {
 	r, err := releases.Find(".", name)
 	if err != nil {
 		return "", fmt.Errorf("it is no folder; %w", err)
+	}
+	if wire.NeedsMigration(uint32(r.Protocol)) { // some parts use this build's library
+		return "", fmt.Errorf("this build talks only to %s and later", wire.ReleaseOf(wire.MinVersion))
 	}
 	source, err := os.MkdirTemp(e.dir, "release")
 	if err != nil {

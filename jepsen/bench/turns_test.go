@@ -71,7 +71,9 @@ func TestTurns(t *testing.T) {
 func TestWrongBaseline(t *testing.T) {
 	empty := t.TempDir()
 	t.Chdir("../..")
-	for name, want := range map[string]string{empty: "eggs: no such file", "0.55": "no folder; find release 0.55"} {
+	for name, want := range map[string]string{
+		empty: "eggs: no such file", "0.55": "no folder; find release 0.55", "0.8": "talks only to release 0.",
+	} {
 		if err := new(env).chooseBaseline(t.Context(), name); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("--baseline %s: %v, want %q", name, err, want)
 		}
