@@ -29,8 +29,6 @@ const (
 	leastSpace = 16 << 20
 	// fileRate is more files, symlinks and directories than the workloads add in a second at the default pace.
 	fileRate = 400
-	// leastProtocol is the first whose nodes count their disks' bad blocks.
-	leastProtocol = 29
 )
 
 // Prepare checks that a run can be done. It writes nothing. The caller closes the run.
@@ -105,10 +103,6 @@ func (r *Run) checkCluster(ctx context.Context) error {
 	st, err := r.client.ClusterStatus(ctx)
 	if err != nil {
 		return fmt.Errorf("query the status: %w", err)
-	}
-	if has := r.client.Routes().GetProtocol(); has < leastProtocol {
-		return fmt.Errorf("the cluster has protocol %d, and a run needs %d: older nodes don't tell which disks have "+
-			"lost blocks; upgrade them", has, leastProtocol)
 	}
 	if faults := faultsIn(st); len(faults) > 0 {
 		return fmt.Errorf("a run needs all nodes and disks at its start: %s",
