@@ -89,6 +89,14 @@ func New(cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
+// SetBin replaces Config.Bin for all programs, from their next start on. No other call may be in progress.
+func (c *Cluster) SetBin(bin string) {
+	c.cfg.Bin = bin
+	for _, n := range c.Nodes() {
+		n.Bin = bin
+	}
+}
+
 // Network is what can be broken between the nodes; nil on loopback addresses.
 func (c *Cluster) Network() *netns.Network { return c.net }
 
@@ -175,12 +183,10 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 // Close unmounts and kills everything that runs, and removes the network.
 func (c *Cluster) Close() {
 	c.mu.Lock()
-	mounts, gateway := c.mounts, c.gateway
-	c.mounts, c.gateway = nil, nil
+	mounts := c.mounts
+	c.mounts = nil
 	c.mu.Unlock()
-	if gateway != nil {
-		gateway.Stop(0)
-	}
+	c.KillGateway()
 	for _, m := range mounts {
 		m.Close()
 	}

@@ -22,10 +22,9 @@ type Gateway struct {
 	Secret string `json:"secret_key"`
 }
 
-// StartGateway starts eggss3 on a loopback address, and waits until it is ready. Its buckets are the directories in the
-// root. It runs until Close; a cluster can have one.
+// StartGateway adds an account, and calls ServeS3.
 func (c *Cluster) StartGateway(ctx context.Context) (g Gateway, err error) {
-	path, flags := filepath.Join(c.cfg.Bin, "eggss3"), append(c.ClientFlags(), "--config", os.DevNull)
+	path, flags := c.gatewayCommand()
 	var stderr strings.Builder
 	add := exec.CommandContext(ctx, path, slices.Concat(flags, strings.Fields("user add jepsen --admin -o json"))...)
 	add.Env, add.Stderr = c.env(), &stderr
@@ -36,22 +35,44 @@ func (c *Cluster) StartGateway(ctx context.Context) (g Gateway, err error) {
 	if err != nil {
 		return g, fmt.Errorf("eggss3 user add: %w: %s", err, stderr.String())
 	}
+	g.URL, err = c.ServeS3(ctx)
+	return g, err
+}
+
+func (c *Cluster) gatewayCommand() (path string, flags []string) {
+	return filepath.Join(c.cfg.Bin, "eggss3"), append(c.ClientFlags(), "--config", os.DevNull)
+}
+
+// ServeS3 starts eggss3 on a loopback address, and waits until it is ready. Its buckets are the directories in the
+// root. It runs until Close or KillGateway; a cluster can have one.
+func (c *Cluster) ServeS3(ctx context.Context) (url string, err error) {
 	addr, err := FreeAddr()
 	if err != nil {
-		return g, err
+		return "", err
 	}
+	path, flags := c.gatewayCommand()
 	p, err := startChild(procs.Command{
 		Name: "the gateway", Path: path, Args: append(flags, "--listen", addr), Env: c.env(),
 		Log: filepath.Join(c.cfg.Dir, "eggss3.log"),
 	})
 	if err != nil {
-		return g, err
+		return "", err
 	}
 	c.mu.Lock()
 	c.gateway = p
 	c.mu.Unlock()
-	g.URL = "http://" + addr
-	return g, p.WaitReady(ctx)
+	return "http://" + addr, p.WaitReady(ctx)
+}
+
+// KillGateway ends the gateway at once, if one runs.
+func (c *Cluster) KillGateway() {
+	c.mu.Lock()
+	gateway := c.gateway
+	c.gateway = nil
+	c.mu.Unlock()
+	if gateway != nil {
+		gateway.Stop(0)
+	}
 }
 
 // startChild starts a process that ends with this one. It is in no network namespace, so netns.Sweep would not find it.

@@ -29,6 +29,7 @@ type Node struct {
 	Data string   // its data directory, from the next start on
 	Bin  string   // directory of its binary, from the next start on
 	Args []string // flags, from the next start on; at first those that every node has
+	Env  []string // more environment, from the next start on
 	own  []string // flags that only this node has, always
 
 	removed atomic.Bool
@@ -69,8 +70,8 @@ func (n *Node) start(makeFlags func() ([]string, error)) error {
 	fmt.Fprintf(log, startLine+"%s %s\n", time.Now().Format(time.RFC3339Nano), strings.Join(flags, " "))
 	log.Close()
 	cmd := procs.Command{
-		Name: n.Name(), Path: filepath.Join(n.Bin, "eggsnode"), Args: flags, Env: n.c.env(), Log: n.Log(),
-		Within: n.within,
+		Name: n.Name(), Path: filepath.Join(n.Bin, "eggsnode"), Args: flags, Env: append(n.c.env(), n.Env...),
+		Log: n.Log(), Within: n.within,
 	}
 	p, err := procs.Start(cmd)
 	if err == nil {
