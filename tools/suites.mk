@@ -22,7 +22,7 @@ jepsen sim bench long:
 	  sed -nE 's/^$@-([a-z0-9-]+):.*[#]- (.*)/  SUITE=\1|\2/p' tools/suites.mk | awk -F'|' '{ printf "%-26s %s\n", $$1, $$2 }'; \
 	  [ "$(SUITE)" = list ]; fi
 
-upgrade: needs ## upgrade a cluster from each release while clients work; FROM=last or FROM=0.2 chooses one, PART=features one part (5 to 10 minutes each, as root)
+upgrade: needs ## upgrade a cluster of the last release while clients work, and migrate one of each earlier release; FROM=last,0.2 chooses releases, PART=features or PART=migrate a part (30 minutes, as root)
 	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen/scenario/upgrade -run 'UpgradeFromRelease/^$(PART)' -count=1 -v -timeout 7200s
 
 KUBE_TOOLS ?= $(BIN)/kubernetes
@@ -206,7 +206,7 @@ sim-years-mutants: #- plant known bugs in the handling of absent disks, corrupti
 sim-safety: #- check for RUNS (20) seeds that a healthy status means that all files are safe (a minute)
 	@for s in $$(seq $(or $(RUNS),20)); do EGGS_SEED=$$s $(GO) test ./internal/testing/whole -count=1 -run HealthyMeansSafe || exit 1; done
 
-bench-standard: build #- compare this build with the last release, or BENCH_BASELINE=0.5 or a folder of programs; prints a table and the regressions, writes bin/bench.json (over an hour, as root; BENCH_SHORT=1: one small trial)
+bench-standard: build #- compare this build with the last release, or BENCH_BASELINE=0.9 or a folder of programs; prints a table and the regressions, writes bin/bench.json (over an hour, as root; BENCH_SHORT=1: one small trial)
 	@tools/needs.sh fusermount3 ip git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench
 

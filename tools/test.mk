@@ -102,7 +102,7 @@ check-s3:
 check-csi:
 	@cd $(CSI) && $(call gate,csi,./...)
 
-check-upgrade: export EGGS_UPGRADE_FROM = last
+check-upgrade: export EGGS_UPGRADE_FROM = last,0.0
 check-upgrade:
 	@$(call gate,upgrade,-tags upgrade -run UpgradeFromRelease ./jepsen/scenario/upgrade)
 

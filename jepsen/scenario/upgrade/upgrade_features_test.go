@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"eggsfs/internal/procs"
-	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
@@ -37,27 +36,11 @@ type featureUpgrade struct {
 // The nodes of the source are then upgraded one by one, followed by the replica and the mirror's process. At each step,
 // old and new programs read and change what the release has stored, and the mirror delivers the changes.
 func featuresDuringUpgrade(t *testing.T, r release) {
-	needs.Programs(t, "setfacl", "setfattr", "setpriv", "curl")
-	u := &featureUpgrade{
-		t: t, r: r, key: filepath.Join(t.TempDir(), "ann.key"), mirrorLog: filepath.Join(t.TempDir(), "mirror.log"),
-		source:  scenario.StartOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB"),
-		replica: scenario.StartOf(t, r.bin, 1, "--block-services", "3", "--reserve", "1 MiB"),
-	}
-	waitProtocol(t, u.source, r.protocol)
-	waitProtocol(t, u.replica, r.protocol)
-	makeVolume(t, u.source, "/ann", "files=changeable", "stored=1GiB", "snapshot=0")
-	makeVolume(t, u.replica, "/copy")
-	scenario.Run(t, u.source, "key", "make", "--role", "client", "--volume", "/ann", "ann", "-o", u.key)
-	u.old = u.mountVolume(r.bin).Dir
-	u.sh(storeFeatures)
-	outside, err := u.source.MountOf(r.bin)
+	source := scenario.StartOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
+	waitProtocol(t, source, r.protocol)
+	outside, err := source.Mount()
 	require.NoError(t, err)
-	u.sh("cd " + outside.Dir + storeLastLink)
-	u.makeSnapshot(r.bin)
-	u.sh(`$oldeggs snapshot hold /ann step0; $oldeggs snapshot schedule /ann weekly=8; rm $old/removed`)
-	scenario.Run(t, u.replica, "mirror", "follow", "/copy", strings.Join(u.source.Addrs(), ",")+"/")
-	u.startMirror(r.bin)
-	u.checkReplica()
+	u, _ := storeVolume(t, r, source, outside.Dir)
 
 	u.now = u.mountVolume(scenario.Binaries()).Dir
 	for _, n := range u.source.Nodes() {
@@ -75,6 +58,29 @@ func featuresDuringUpgrade(t *testing.T, r release) {
 	u.step("the mirror is new")
 	u.stopMirror()
 	u.finish()
+}
+
+// storeVolume has the release fill the volume and start its mirror. outside is a mount of the source's root. It also
+// returns the mount of the volume.
+func storeVolume(t *testing.T, r release, source *cluster.Cluster, outside string) (*featureUpgrade, *cluster.Mount) {
+	u := &featureUpgrade{
+		t: t, r: r, key: filepath.Join(t.TempDir(), "ann.key"), mirrorLog: filepath.Join(t.TempDir(), "mirror.log"),
+		source: source, replica: scenario.StartOf(t, r.bin, 1, "--block-services", "3", "--reserve", "1 MiB"),
+	}
+	waitProtocol(t, u.replica, r.protocol)
+	makeVolume(t, u.source, "/ann", "files=changeable", "stored=1GiB", "snapshot=0")
+	makeVolume(t, u.replica, "/copy")
+	scenario.Run(t, u.source, "key", "make", "--role", "client", "--volume", "/ann", "ann", "-o", u.key)
+	m := u.mountVolume(r.bin)
+	u.old = m.Dir
+	u.sh(storeFeatures)
+	u.sh("cd " + outside + storeLastLink)
+	u.makeSnapshot(r.bin)
+	u.sh(`$oldeggs snapshot hold /ann step0; $oldeggs snapshot schedule /ann weekly=8; rm $old/removed`)
+	scenario.Run(t, u.replica, "mirror", "follow", "/copy", strings.Join(u.source.Addrs(), ",")+"/")
+	u.startMirror(r.bin)
+	u.checkReplica()
+	return u, m
 }
 
 // useHome has the release's mount and commands work in a home that stays in one shard.
@@ -212,6 +218,19 @@ func (u *featureUpgrade) finish() {
 	compareFields(t, u.replica, u.r.bin, []string{"mirror", "list"},
 		[]string{"mirror", "verify", "/copy", "--source-key-file", u.key})
 
+	u.restoreAndPromote()
+	u.checkGateway()
+	for _, c := range []*cluster.Cluster{u.source, u.replica} {
+		for _, bin := range []string{u.r.bin, scenario.Binaries()} {
+			_, err := c.EggsOf(t.Context(), bin, "fsck")
+			require.NoError(t, err)
+		}
+	}
+}
+
+func (u *featureUpgrade) restoreAndPromote() {
+	t := u.t
+	t.Helper()
 	// Only the snapshot retains the file "removed", so a collector that ignored it would make the restore fail.
 	u.sh(`$oldeggs gc; $neweggs gc; $neweggs snapshot restore /ann step0`)
 	u.expectTree(u.mountVolume(u.r.bin).Dir, u.snapshots[0])
@@ -223,15 +242,6 @@ func (u *featureUpgrade) finish() {
 	require.NoError(t, err)
 	u.expectTree(promoted.Dir+"/copy", u.snapshots[len(u.snapshots)-1])
 	u.sh("cd " + promoted.Dir + `/copy; echo promoted >a/log; holds b/log promoted`)
-
-	u.checkGateway()
-
-	for _, c := range []*cluster.Cluster{u.source, u.replica} {
-		for _, bin := range []string{u.r.bin, scenario.Binaries()} {
-			_, err := c.EggsOf(t.Context(), bin, "fsck")
-			require.NoError(t, err)
-		}
-	}
 }
 
 // checkGateway reads links through the release's gateway, before and after a change through another name, and deletes
@@ -261,7 +271,7 @@ const assertions = `set -E -o pipefail; trap 'echo "FAILED in line $LINENO: $BAS
 	equal() { [ "$1" = "$2" ] || { echo "FAILED in line ${BASH_LINENO[-1]}: got '$1', want '$2'"; exit 1; }; }
 	holds() { equal "$1: $(xargs <"$1")" "$1: $(echo "${@:2}")"; }
 	names() { local n=$1 f; shift; for f; do equal "$f: $(stat -c %h "$f")" "$f: $n"; done; }
-	refused() { if (eval "$1") 2>error; then equal "$1 succeeds" "an error"; fi; }`
+	refused() { if (eval "$1") 2>"${error:-error}"; then equal "$1 succeeds" "an error"; fi; }`
 
 // storeFeatures gives user 1001 access by ACLs, and user 1002 none.
 const storeFeatures = `$oldeggs mkdir /outside; cd $old; mkdir a b team

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,12 +32,13 @@ type release struct {
 // TestUpgradeFromRelease: a cluster of each release comes to the binaries of this checkout.
 //
 // The last release is upgraded node by node while clients work: see upgradeFrom, shareDuringUpgrade, rollBackWithHold,
-// undeleteAfterUpgrade and featuresDuringUpgrade.
+// undeleteAfterUpgrade and featuresDuringUpgrade. Earlier releases are migrated: see migrateFrom. The one before the
+// last also goes through that without a stop: see upgradeThrough.
 //
 // EGGS_UPGRADE_FROM chooses releases, separated by commas. The default is all.
 func TestUpgradeFromRelease(t *testing.T) {
 	needs.Mount(t)
-	needs.Programs(t, "git", "setfattr", "getfattr")
+	needs.Programs(t, "git", "setfattr", "getfattr", "setfacl", "setpriv", "curl")
 	var parts []string
 	ran := false
 	for _, r := range chooseReleases(t, os.Getenv("EGGS_UPGRADE_FROM")) {
@@ -48,6 +50,10 @@ func TestUpgradeFromRelease(t *testing.T) {
 			})
 		}
 		if wire.NeedsMigration(uint32(r.Protocol)) {
+			part("migrate-", migrateFrom)
+			if next := successor(t, r); !wire.NeedsMigration(uint32(next.Protocol)) {
+				part("through-", func(t *testing.T, r release) { upgradeThrough(t, r, build(t, next)) })
+			}
 			continue
 		}
 		part("", upgradeFrom)
@@ -75,6 +81,11 @@ func chooseReleases(t *testing.T, names string) (chosen []releases.Release) {
 		chosen = append(chosen, r)
 	}
 	return chosen
+}
+
+func successor(t *testing.T, r releases.Release) releases.Release {
+	all := chooseReleases(t, "")
+	return all[slices.Index(all, r)+1]
 }
 
 func build(t *testing.T, r releases.Release) release {
