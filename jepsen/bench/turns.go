@@ -9,7 +9,6 @@ import (
 	"syscall"
 
 	"eggsfs/jepsen/releases"
-	"eggsfs/wire"
 )
 
 // build is the programs of one version of EggsFS, and what was measured with them.
@@ -45,8 +44,12 @@ func (e *env) programsOf(ctx context.Context, name string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("it is no folder; %w", err)
 	}
-	if wire.NeedsMigration(uint32(r.Protocol)) { // some parts use this build's library
-		return "", fmt.Errorf("this build talks only to %s and later", wire.ReleaseOf(wire.MinVersion))
+	last, err := releases.Find(".", "last")
+	if err != nil {
+		return "", err
+	}
+	if r.Protocol < last.Protocol { // some parts use this build's library
+		return "", fmt.Errorf("this build talks only to release %s and later", last.Number)
 	}
 	source, err := os.MkdirTemp(e.dir, "release")
 	if err != nil {
