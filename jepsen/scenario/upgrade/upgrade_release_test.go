@@ -127,7 +127,7 @@ func upgradeNode(t *testing.T, c *cluster.Cluster, n *cluster.Node, whileStopped
 
 // The load is busy while nodes restart and the protocol rises. During the other steps, it would take most of the
 // processor time.
-const busyPause, quietPause = 20 * time.Millisecond, 500 * time.Millisecond
+const busyPause, quietPause = 60 * time.Millisecond, 500 * time.Millisecond
 
 // upgradeFrom upgrades a cluster while a writer and a reader work through mounts of the release. At each step, old and
 // new mounts write files of all sorts and read everything that was written so far, and old and new eggs commands do all
