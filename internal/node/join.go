@@ -80,7 +80,11 @@ func (n *Node) trySeeds(seeds []string) (answers []seedAnswer, err error) {
 				})
 			}
 		}
-		if errors.Is(a.err, eggs.Permission) || errors.Is(a.err, eggs.Version) || errors.Is(a.err, eggs.WrongCluster) {
+		if errors.Is(a.err, eggs.Version) { // the refusal of a node of 0.9 names no release
+			st, _ := n.prober().StatusAt(n.ctx, addr)
+			return nil, cmp.Or(wire.CheckSpoken(st.GetFacts().GetProtocol()), a.err)
+		}
+		if errors.Is(a.err, eggs.Permission) || errors.Is(a.err, eggs.WrongCluster) {
 			return nil, a.err
 		}
 		answers = append(answers, a)

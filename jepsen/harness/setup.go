@@ -102,10 +102,10 @@ func (r *run) purge(ctx context.Context, path string) error {
 	for end := time.Now().Add(repairLimit); ; time.Sleep(time.Second) {
 		out, err := r.cluster.Eggs(ctx, "-o", "json", "gc", "--now", "--yes", path)
 		var report struct {
-			Left, Failed int
-			Retained     bool
+			Failed   int
+			Retained bool
 		}
-		if err == nil || json.Unmarshal(out, &report) == nil && report.Retained && report.Left+report.Failed == 0 {
+		if err == nil || json.Unmarshal(out, &report) == nil && report.Retained && report.Failed == 0 {
 			return nil
 		}
 		if time.Now().After(end) || ctx.Err() != nil {

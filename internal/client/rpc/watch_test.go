@@ -80,8 +80,8 @@ func (w *mapNodes) connect(t *testing.T, ip string) (*Client, *Watcher) {
 	return c, watcher
 }
 
-func (w *mapNodes) newClient(t *testing.T, ip string) (*Client, *Watcher) {
-	watcher := NewWatcher([]string{nodeAddr(1)})
+func (w *mapNodes) newClient(t *testing.T, ip string, moreSeeds ...string) (*Client, *Watcher) {
+	watcher := NewWatcher(append(moreSeeds, nodeAddr(1)))
 	c := New(Config{
 		Router: watcher, Random: rand.Uint64, Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler),
 		Dial: func(ctx context.Context, addr, _ string) (net.Conn, error) { return w.network.Host(ip).Dial(ctx, addr) },
@@ -91,10 +91,10 @@ func (w *mapNodes) newClient(t *testing.T, ip string) (*Client, *Watcher) {
 }
 
 // TestClusterMustHaveSwitched: nodes of 0.9 accept the hello while their cluster is still at the protocol of 0.8, whose
-// entries lack what this client relies on. The client refuses their map at once.
+// entries lack what this client relies on. The client refuses their map at once, even if a seed is down.
 func TestClusterMustHaveSwitched(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		c, watcher := startMapNodesAt(t, 0, wire.MinVersion-1).newClient(t, "10.0.1.1")
+		c, watcher := startMapNodesAt(t, 0, wire.MinVersion-1).newClient(t, "10.0.1.1", "10.0.0.99:1")
 		start := time.Now()
 		if err := c.Watch(t.Context(), watcher); eggs.KindOf(err) != eggs.Version || time.Since(start) > time.Second {
 			t.Errorf("after %v: %v", time.Since(start), err)

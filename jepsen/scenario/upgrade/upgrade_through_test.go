@@ -40,7 +40,7 @@ func upgradeThrough(t *testing.T, r, next release) {
 	refusedClients(t, c, scenario.Binaries(), unfinished)
 	stranger, err := c.Add()
 	require.NoError(t, err)
-	require.NoError(t, runNewNode(t, stranger).Expect(1, fmt.Sprint("the cluster is of version ", r.protocol)))
+	require.NoError(t, runNewNode(t, stranger).Expect(1, unfinished))
 	stranger.SetRemoved()
 	require.NoError(t, holder.Stop())
 	refusedMigration(t, holder, 1, "still runs an older release", migrate)
