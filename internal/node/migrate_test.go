@@ -56,6 +56,12 @@ func TestMigrationDecision(t *testing.T) {
 			})
 			before := filesOf(t, cfg.Data)
 			cfg.Network, cfg.Upgrade = wire.Machine, config.Upgrade{Migrate: c.migrate, HoldProtocol: c.hold}
+			preview, err := Check(cfg)
+			require.NoError(t, err)
+			if text := strings.Join(preview.Warnings, "; "); !strings.Contains(text, "release 0.4") ||
+				strings.Contains(text, "rolled back") != c.migrate {
+				t.Errorf("the check warns of %q", text)
+			}
 			n, err := openDataDir(t, cfg)
 			if c.refusal == "" {
 				require.NoError(t, err)

@@ -28,13 +28,22 @@ type MigrationError struct {
 // Error names the release, and both ways to go on.
 func (e *MigrationError) Error() string {
 	return fmt.Sprintf("the data is of %s, and %s. Nothing has changed, so the old eggsnode still starts. "+
-		"Either upgrade to %s first, which needs no stop. Or unmount everywhere, take a backup, stop all nodes, and "+
-		"start this eggsnode with EGGS_MIGRATE=true. See docs/guide/upgrade.md",
+		"Either upgrade to %s first and end its trial period, which needs no stop. Or unmount everywhere, "+
+		"take a backup, stop all nodes, and start this eggsnode with EGGS_MIGRATE=true. See docs/guide/upgrade.md",
 		wire.ReleaseOf(e.Protocol), e.Reason, wire.ReleaseOf(wire.MinVersion))
 }
 
 // Unwrap returns the Kind.
 func (*MigrationError) Unwrap() error { return eggs.Version }
+
+// migrationWarning says what a start would do with old data, as far as that is known without asking the peers.
+func migrationWarning(protocol uint32, allowed bool) string {
+	outcome := "is refused unless another node has migrated, or EGGS_MIGRATE is set"
+	if allowed {
+		outcome = "migrates it once all old nodes are stopped, which can't be rolled back"
+	}
+	return fmt.Sprintf("the data is of %s, so a start %s: see docs/guide/upgrade.md", wire.ReleaseOf(protocol), outcome)
+}
 
 // migrate gives the identity of an older release the protocol with which the node starts. It writes nothing.
 func (s Setup) migrate(ctx context.Context, id *Identity, key *auth.Key) error {

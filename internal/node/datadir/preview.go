@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/config"
+	"eggsfs/wire"
 )
 
 // Preview is what a start would do.
@@ -65,6 +66,9 @@ func Check(cfg config.Config) (*Preview, error) {
 	}
 	if known != nil {
 		p.Remembered = id.settings()
+	}
+	if wire.NeedsMigration(id.Protocol) {
+		p.Warnings = append(p.Warnings, migrationWarning(id.Protocol, cfg.Upgrade.Migrate))
 	}
 	for _, shared := range id.SharedDevices() {
 		p.Warnings = append(p.Warnings, shared.String())

@@ -15,7 +15,15 @@ import (
 func (p *placer) audit(facts *wire.Facts, alive map[uint64]bool) error {
 	all := statuses(p.ctx, p.Call, alive)
 	leaders := leaderViews(all)
-	return errors.Join(p.recordRealMembers(facts, leaders), p.restoreVoters(facts, all, leaders))
+	err := errors.Join(p.recordRealMembers(facts, leaders), p.restoreVoters(facts, all, leaders))
+	for _, st := range all {
+		if groups := strayReplicas(facts, st, leaders); len(groups) > 0 {
+			err := p.askHost(st.Id, &wire.HostGroup{Groups: groups, Drop: true, Version: facts.Version})
+			p.Logger.Info("replicas that no record names are dropped", "node", eggs.NodeID(st.Id),
+				"groups", len(groups), "err", err)
+		}
+	}
+	return err
 }
 
 // recordRealMembers finds groups with other members than recorded, which a late request of a deposed placer can cause.
@@ -42,6 +50,18 @@ func (p *placer) recordRealMembers(facts *wire.Facts, leaders map[uint32]*wire.G
 	}
 	p.mismatched = mismatched
 	return errs
+}
+
+// strayReplicas returns the groups of which a node has a replica, although neither the record nor the leader names it.
+// A node that was down when its replica was removed learns of it in no other way.
+func strayReplicas(facts *wire.Facts, st *wire.NodeStatus, leaders map[uint32]*wire.GroupStatus) (groups []uint32) {
+	for _, g := range st.Groups {
+		r := clusterfacts.Group(facts, g.Group)
+		if r != nil && !clusterfacts.Names(r, st.Id) && CheckRemoved(st.Id, g, leaders[g.Group]) == nil {
+			groups = append(groups, g.Group)
+		}
+	}
+	return groups
 }
 
 // realMembers returns a record of the members that a group's leader reports, nil when they are as recorded.

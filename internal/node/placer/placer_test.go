@@ -3,6 +3,7 @@ package placer
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -84,6 +85,47 @@ func TestLearnerIsHostedAgain(t *testing.T) {
 	got := p.unhosted(&wire.PutReplicas{Group: 7, Learners: []uint64{2, 3, 4}, Version: 12})
 	if !slices.Equal(got, []uint64{2, 4}) {
 		t.Errorf("learners to ask are %v, want 2 and 4", got)
+	}
+}
+
+// TestStrayReplicas: the audit drops a replica only if the group's leader agrees with the record.
+func TestStrayReplicas(t *testing.T) {
+	facts, st := &wire.Facts{}, &wire.NodeStatus{Id: 2}
+	for g := range uint32(6) {
+		facts.Groups = append(facts.Groups, &wire.PutReplicas{Group: g, Voters: []uint64{1}})
+		st.Groups = append(st.Groups, &wire.GroupStatus{Group: g, Committed: 10})
+	}
+	facts.Groups[1].Learners = []uint64{2}
+	leaders := map[uint32]*wire.GroupStatus{ // group 5 has no leader
+		0: {Voters: []uint64{1}, Committed: 11},
+		1: {Voters: []uint64{1}, Committed: 11},
+		2: {Voters: []uint64{1, 2}, Committed: 11},
+		3: {Voters: []uint64{1}, Learners: []uint64{2}, Committed: 11},
+		4: {Voters: []uint64{1}, Committed: 9}, // deposed
+	}
+	if got := strayReplicas(facts, st, leaders); !slices.Equal(got, []uint32{0}) {
+		t.Errorf("stray replicas are %v, want only group 0", got)
+	}
+}
+
+// TestAuditDropsStrayReplica: a node that was down while its replica was removed kept it for ever.
+func TestAuditDropsStrayReplica(t *testing.T) {
+	groups := map[eggs.NodeID]*wire.GroupStatus{
+		1: {State: "leader", Voters: []uint64{1}, Committed: 11}, 2: {State: "follower", Committed: 10},
+	}
+	var dropped []eggs.NodeID
+	p := &placer{ctx: t.Context(), Config: Config{Logger: slog.New(slog.DiscardHandler)}}
+	p.Call = func(_ context.Context, node eggs.NodeID, _ wire.Method, request, reply wire.Message) error {
+		if st, ok := reply.(*wire.NodeStatus); ok {
+			st.Id, st.Groups = uint64(node), []*wire.GroupStatus{groups[node]}
+		} else if request.(*wire.HostGroup).Drop {
+			dropped = append(dropped, node)
+		}
+		return nil
+	}
+	facts := &wire.Facts{Groups: []*wire.PutReplicas{{Voters: []uint64{1}}}}
+	if err := p.audit(facts, map[uint64]bool{1: true, 2: true}); err != nil || !slices.Equal(dropped, []eggs.NodeID{2}) {
+		t.Errorf("replicas were dropped on %v, want node 2: %v", dropped, err)
 	}
 }
 
