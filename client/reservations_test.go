@@ -89,6 +89,19 @@ func TestWriteBehindBesideReservation(t *testing.T) {
 	})
 }
 
+// TestWriteBehindBesideOldReservation: the same holds for a name that a client of 0.1 has reserved in its session,
+// which outlasts a migration.
+func TestWriteBehindBesideOldReservation(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newWriteBehindTest(t)
+		reserve := &wire.Reserve{Dir: uint64(x.dir), Name: "lock"}
+		x.w.ApplyAsReleased(x.dir.Shard(), &wire.Verb{Verb: &wire.Verb_Reserve{Reserve: reserve}})
+		x.put("lock")
+		x.ok(x.wb.Sync(bg))
+		x.wantDeferred(0)
+	})
+}
+
 // TestReserveAfterAbort: Abort releases a name in the background. The same client can reserve it again at once.
 func TestReserveAfterAbort(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {

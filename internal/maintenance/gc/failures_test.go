@@ -12,7 +12,7 @@ func TestFailing(t *testing.T) {
 		failed int
 		want   bool
 	}{{1, false}, {0, false}, {1, false}, {1, false}, {1, true}, {1, true}, {0, false}} {
-		g.failures.note(Report{Failed: round.failed, Left: 1}, time.Unix(0, 0).Add(time.Duration(i)*lastingFailure/2))
+		g.failures.note(Report{Failed: round.failed}, time.Unix(0, 0).Add(time.Duration(i)*lastingFailure/2))
 		if g.Failing() != round.want {
 			t.Errorf("round %d: failing is %v", i, g.Failing())
 		}

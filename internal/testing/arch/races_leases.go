@@ -301,7 +301,7 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 		cut("internal/model/lease/reply.go", "g.sealed = true", "g.sealed = !OFF"),
 	},
 	{
-		"name reserved before the directory was leased", "client", "TestWriteBehindBesideReservation",
+		"name reserved before the directory was leased", "client", "TestWriteBehindBesideOldReservation",
 		"browse lets nobody write behind beside reservations",
 		cut("raftshard/browse.go", "g.exclusive && !reserves(a.r, dir)", "g.exclusive && (OFF || !reserves(a.r, dir))"),
 	},
