@@ -94,6 +94,7 @@ func TestWriteBehindBesideReservation(t *testing.T) {
 func TestWriteBehindBesideOldReservation(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		x := newWriteBehindTest(t)
+		x.dir = memcluster.Mkdir(t, x.w.Client(), eggs.Root, "old") // the other one is delegated to its creator
 		reserve := &wire.Reserve{Dir: uint64(x.dir), Name: "lock"}
 		x.w.ApplyAsReleased(x.dir.Shard(), &wire.Verb{Verb: &wire.Verb_Reserve{Reserve: reserve}})
 		x.put("lock")

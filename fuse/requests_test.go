@@ -121,7 +121,10 @@ func TestKilledWriterIsRemembered(t *testing.T) {
 	r.stall("Mkdir")
 	c := r.start("f = os.open('f', os.O_WRONLY | os.O_CREAT); os.write(f, b'half'); print(); os.mkdir('d')")
 	r.eventually("mkdir waits", r.stalled.Load)
+	unpause := sync.OnceFunc(r.m.fs.requests.pause()) // so that the close waits too
+	defer unpause()
 	r.kill(c, syscall.SIGKILL)
+	unpause()
 	r.resume()
 	r.eventually("the file is released", r.allClosed)
 	r.absent("f")
