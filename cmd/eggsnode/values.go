@@ -69,7 +69,9 @@ func (r *reader) refuse(name, text, want string) {
 }
 
 func (r *reader) describe(name, text string) string {
-	if from := r.given[name].from; from != "--"+name {
+	if from := r.given[name].from; from == name { // a variable without a flag
+		return name + "=" + text
+	} else if from != "--"+name {
 		return fmt.Sprintf("--%s %s (%s)", name, text, from)
 	}
 	return fmt.Sprintf("--%s %s", name, text)

@@ -62,10 +62,10 @@ func TestMigrationDecision(t *testing.T) {
 				strings.Contains(text, "rolled back") != c.migrate {
 				t.Errorf("the check warns of %q", text)
 			}
-			n, err := openDataDir(t, cfg)
+			_, err = openDataDir(t, cfg)
 			if c.refusal == "" {
 				require.NoError(t, err)
-				if n, err = openDataDir(t, Config{Data: cfg.Data}); err != nil || n.protocol() != wire.MaxVersion {
+				if n, err := openDataDir(t, Config{Data: cfg.Data}); err != nil || n.protocol() != wire.MaxVersion {
 					t.Fatalf("the next start, without the variable: %v", err)
 				}
 				return

@@ -221,6 +221,13 @@ func TestDiagnosis(t *testing.T) {
 			"node 00000003 at 10.0.0.3:3447 does not answer: timed out → it may have just stopped; if it is not " +
 				"reported as down within a minute, the network path from here to it is broken",
 		}},
+		{"a node was left on an old release", 3, func(s scene) {
+			s.kill(3)
+			s.Errors[id(3)] = eggs.E("wire.Hello", eggs.Version, "the node is of release 0.8")
+			for _, n := range s.Nodes {
+				n.Members[0].State = "alive"
+			}
+		}, Degraded, []string{"restart it with the release that the other nodes run: the node is of release 0.8"}},
 		{"a firewall lets no UDP through to one node", 3, func(s scene) {
 			for _, n := range s.Nodes[:2] {
 				n.Members = append(n.Members, &wire.MemberStatus{Id: id(3), State: "alive", TcpOnly: true})

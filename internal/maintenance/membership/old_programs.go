@@ -3,11 +3,13 @@ package membership
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
@@ -44,6 +46,8 @@ func judgePrograms(all []client.ConnectedClient, err error) (verdict Verdict, de
 	case len(old) > maxNamedPrograms:
 		old = append(old[:maxNamedPrograms], fmt.Sprintf("and %d more in 'eggs clients'", len(old)-maxNamedPrograms))
 	case len(old) > 0:
+	case errors.Is(err, eggs.Permission):
+		return Unknown, "use the cluster key: no other may list the connected programs"
 	case err != nil:
 		return Unknown, "the connected programs could not be listed: " + err.Error()
 	default:

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
@@ -22,6 +23,7 @@ func TestOldProgramsPreventStop(t *testing.T) {
 		text    string
 	}{
 		{[]client.ConnectedClient{current}, nil, OK, "release 0.9"},
+		{nil, eggs.E("node.Authorize", eggs.Permission, ""), Unknown, "use the cluster key"},
 		{[]client.ConnectedClient{current}, silent, Unknown, "timed out"},
 		{[]client.ConnectedClient{current, mount}, silent, Refused, "eggsfuse of release 0.8 (protocol 30) on gpu7, pid 12"},
 		{[]client.ConnectedClient{{Protocol: 2, Address: "10.0.0.9"}}, nil, Refused, "release 0.0 (protocol 2) on 10.0.0.9"},

@@ -22,7 +22,7 @@ func threeNodes() *View {
 		v.Facts.Groups = append(v.Facts.Groups, &wire.PutReplicas{Group: g, Voters: voters})
 	}
 	for _, id := range voters {
-		n, state := &wire.NodeStatus{Id: id, Ready: true}, "follower"
+		n, state := &wire.NodeStatus{Id: id, Ready: true, Protocol: wire.MaxVersion}, "follower"
 		if id == 1 {
 			state = "leader"
 		}

@@ -57,15 +57,6 @@ func spanOf(b *client.BlockSpan) placement.Span {
 	return s
 }
 
-// domains counts the disks that can take blocks, by failure domain.
-func (p *Placement) domains() map[string]int {
-	out := make(map[string]int)
-	for _, d := range p.open {
-		out[d.Domain]++
-	}
-	return out
-}
-
 // Unbalanced reports whether a failure domain or a node holds more blocks of a span than it must, given the disks that
 // can take blocks now.
 func (p *Placement) Unbalanced(s *client.BlockSpan) bool { return p.table.Crowded(spanOf(s)) }

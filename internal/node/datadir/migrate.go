@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/node/config"
 	"eggsfs/internal/node/probe"
 	"eggsfs/wire"
 )
@@ -17,6 +20,9 @@ import (
 // its first entry rules out a rollback. A node with such data therefore decides before it writes any file. If it goes
 // on, it notes the new protocol in node.json, which older programs refuse. The first entry of each group does the rest:
 // see old_data.go in cdc and raftshard. Both are atomic, so a node may be killed at any time.
+
+// maxSilentNamed is how many addresses a refusal names at which no peer has answered.
+const maxSilentNamed = 3
 
 // MigrationError means that a node has refused the data of an older release, and has changed nothing. Its Kind is
 // Version.
@@ -50,20 +56,13 @@ func (s Setup) migrate(ctx context.Context, id *Identity, key *auth.Key) error {
 	if !wire.NeedsMigration(id.Protocol) {
 		return nil
 	}
-	protocol, oldPeer := s.askPeers(ctx, id, key)
-	refuse := func(reason string) error { return &MigrationError{Protocol: id.Protocol, Reason: reason} }
-	switch {
-	case ctx.Err() != nil: // the peers only seem to be silent
+	answers := s.askPeers(ctx, id, key)
+	if ctx.Err() != nil { // the peers only seem to be silent
 		return ctx.Err()
-	case protocol >= wire.MinVersion: // this node was down while the others went ahead
-	case oldPeer != "":
-		return refuse("the node at " + oldPeer + " still runs an older release")
-	case !s.Config.Upgrade.Migrate:
-		return refuse("no other node reports a newer protocol")
-	case s.Config.Upgrade.HoldProtocol:
-		return refuse("EGGS_HOLD_PROTOCOL is set, although a migration can't be rolled back")
-	default:
-		protocol = wire.MaxVersion
+	}
+	protocol, refusal := decideMigration(answers, s.Config.Upgrade)
+	if refusal != "" {
+		return &MigrationError{Protocol: id.Protocol, Reason: refusal}
 	}
 	if err := CheckProtocol(s.Config.Data, protocol); err != nil {
 		return err
@@ -73,29 +72,66 @@ func (s Setup) migrate(ctx context.Context, id *Identity, key *auth.Key) error {
 	return nil
 }
 
-// askPeers returns the newest protocol that another node of the cluster uses, and the address of one that uses an older
-// protocol than this program writes. It ignores the nodes that do not answer: node.json also has removed ones.
-func (s Setup) askPeers(ctx context.Context, id *Identity, key *auth.Key) (protocol uint32, oldPeer string) {
+// peerAnswer is the status of another node of the cluster, or why there is none.
+type peerAnswer struct {
+	addr   string
+	status *wire.NodeStatus
+	err    error
+}
+
+// askPeers asks the remembered peers and the seeds. It does not wait for any of them: node.json also has removed ones.
+func (s Setup) askPeers(ctx context.Context, id *Identity, key *auth.Key) []peerAnswer {
 	prober := probe.Prober{Network: s.Config.Network, Key: key}
-	addrs := slices.Concat(id.PeerAddresses(), s.Config.Join)
+	addrs := slices.Concat(id.PeerAddresses(), id.OtherSeeds(ctx, s.Config.Join))
 	slices.Sort(addrs)
-	var mu sync.Mutex
+	addrs = slices.Compact(addrs)
+	answers := make([]peerAnswer, len(addrs))
 	var asking sync.WaitGroup
-	for _, addr := range slices.Compact(addrs) {
+	for i, addr := range addrs {
 		asking.Go(func() {
 			st, err := prober.StatusAt(ctx, addr)
-			isPeer := st.GetCluster() == uint64(id.ClusterID())
-			uses := max(st.GetProtocol(), st.GetFacts().GetProtocol()) // 0.9 reports only the second
-			mu.Lock()
-			defer mu.Unlock()
-			switch {
-			case isPeer && uses >= wire.MinVersion:
-				protocol = max(protocol, uses)
-			case isPeer || errors.Is(err, eggs.Version):
-				oldPeer = addr
+			if st != nil && st.Cluster != uint64(id.ClusterID()) {
+				st, err = nil, eggs.WrongCluster
 			}
+			answers[i] = peerAnswer{addr, st, err}
 		})
 	}
 	asking.Wait()
-	return protocol, oldPeer
+	return answers
+}
+
+// decideMigration returns the protocol with which a node with old data starts, or why it may not.
+//
+// It follows a cluster that has gone ahead while the node was down. It follows a peer that has only begun to migrate
+// unless an old node runs too: the operator may have gone back to the old release, which needs this node.
+func decideMigration(answers []peerAnswer, allowed config.Upgrade) (protocol uint32, refusal string) {
+	var ofCluster, ofPeer uint32
+	var oldPeer string
+	var silent []string
+	for _, a := range answers {
+		ofCluster, ofPeer = max(ofCluster, a.status.GetFacts().GetProtocol()), max(ofPeer, a.status.GetProtocol())
+		switch {
+		case errors.Is(a.err, eggs.Version):
+			oldPeer = "the node at " + a.addr + " still runs an older release"
+		case a.status != nil && a.status.Protocol == 0: // it is of 0.9, or has not said what it is
+			oldPeer = "the node at " + a.addr + " has not finished its upgrade to " + wire.ReleaseOf(wire.MinVersion)
+		case a.status == nil && len(silent) < maxSilentNamed:
+			silent = append(silent, display.Failure(a.addr, a.err))
+		}
+	}
+	switch {
+	case ofCluster >= wire.MinVersion:
+		return ofCluster, ""
+	case oldPeer != "":
+		return 0, oldPeer
+	case ofPeer >= wire.MinVersion:
+		return ofPeer, ""
+	case !allowed.Migrate && len(silent) > 0:
+		return 0, "no other node reports a newer protocol (" + strings.Join(silent, "; ") + ")"
+	case !allowed.Migrate:
+		return 0, "no other node reports a newer protocol"
+	case allowed.HoldProtocol:
+		return 0, "EGGS_HOLD_PROTOCOL is set, which must be removed, since a migration can't be rolled back"
+	}
+	return wire.MaxVersion, ""
 }

@@ -43,7 +43,7 @@ func upgradeThrough(t *testing.T, r, next release) {
 	require.NoError(t, runNewNode(t, stranger).Expect(1, unfinished))
 	stranger.SetRemoved()
 	require.NoError(t, holder.Stop())
-	refusedMigration(t, holder, 1, "still runs an older release", migrate)
+	refusedMigration(t, holder, 1, "has not finished its upgrade", migrate)
 	holder.Env = nil
 	scenario.StartNode(t, holder)
 	waitProtocol(t, c, next.protocol)
