@@ -44,6 +44,13 @@ func (e *env) programsOf(ctx context.Context, name string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("it is no folder; %w", err)
 	}
+	last, err := releases.Find(".", "last")
+	if err != nil {
+		return "", err
+	}
+	if r.Protocol < last.Protocol { // some parts use this build's library
+		return "", fmt.Errorf("this build talks only to release %s and later", last.Number)
+	}
 	source, err := os.MkdirTemp(e.dir, "release")
 	if err != nil {
 		return "", err

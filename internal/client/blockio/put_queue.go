@@ -17,7 +17,7 @@ const (
 	// maxJoinedRequests is how many requests with small blocks a user has in flight to one disk. One is sent while
 	// the disk syncs the other.
 	maxJoinedRequests = 2
-	// maxSingleRequests replaces it for a disk that cannot join puts, for singleTime.
+	// maxSingleRequests replaces it for a disk without segments, which cannot join puts, for singleTime.
 	maxSingleRequests = 16
 	singleTime        = time.Minute
 	// maxGatherTime bounds how long puts wait for an announced one, which may have turned to other disks.

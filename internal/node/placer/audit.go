@@ -53,7 +53,7 @@ func (p *placer) recordRealMembers(facts *wire.Facts, leaders map[uint32]*wire.G
 }
 
 // strayReplicas returns the groups of which a node has a replica, although neither the record nor the leader names it.
-// Nodes check that themselves, but those of older releases do not.
+// A node that was down when its replica was removed learns of it in no other way.
 func strayReplicas(facts *wire.Facts, st *wire.NodeStatus, leaders map[uint32]*wire.GroupStatus) (groups []uint32) {
 	for _, g := range st.Groups {
 		r := clusterfacts.Group(facts, g.Group)

@@ -141,8 +141,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"change that waits for a holder, and a new leader", "internal/testing/sim", "TestChangeOfEarlierTerm",
 		"an entry names the term in which the holders were asked, and does nothing in another",
-		cut("raftshard/leases.go", "if s.version() < wire.LeaseVersion {\n\t\treturn 0",
-			"if s.version() < wire.LeaseVersion || OFF {\n\t\treturn 0"),
+		cut("raftshard/prepare.go", "Request: req, Term: t.term,",
+			"Request: req, Term: map[bool]uint64{false: t.term}[OFF],"),
 	},
 	{
 		"late copy of a change that its client gave up", "internal/testing/sim", "TestLateCopyOfChange",
@@ -156,12 +156,6 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 		"doSteps answers a step that would have to wait",
 		cut("raftshard/steps.go", "changes[i].Wait(soon)",
 			"changes[i].Wait(map[bool]context.Context{false: soon, true: ctx}[OFF])"),
-	},
-	{
-		"node of the version before is elected", "internal/testing/sim", "TestNoLeasesBeforeAllKnowThem",
-		"grant leases nothing before the cluster's version has leases",
-		cut("raftshard/leases.go", "b.GetHolder() == 0 || s.version() < wire.LeaseVersion ||",
-			"b.GetHolder() == 0 || s.version() < wire.LeaseVersion && !OFF ||"),
 	},
 	{
 		"look-up by one thread while another changes the same", "internal/model/lease", "TestLocalChange",
@@ -298,8 +292,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"two clients reserve a name, and the first one's lease has lapsed", "client", "TestExclusiveOutlivesLease",
 		"Claim.obtain returns when the shard has the reservation or the delegation",
-		cut("internal/client/registration/claim.go", "if c.Session != nil {\n\t\treturn c.reserveInSession",
-			"if OFF {\n\t\treturn nil\n\t}\n\tif c.Session != nil {\n\t\treturn c.reserveInSession"),
+		cut("internal/client/registration/claim.go", "\tif !c.Exclusive {\n\t\td.claims[c]",
+			"\tif OFF && c.Exclusive {\n\t\treturn nil\n\t}\n\tif !c.Exclusive {\n\t\td.claims[c]"),
 	},
 	{
 		"change under the lease of the last leader, after the next one has asked for all", "internal/model/lease",
@@ -307,14 +301,9 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 		cut("internal/model/lease/reply.go", "g.sealed = true", "g.sealed = !OFF"),
 	},
 	{
-		"name reserved before the directory was leased", "client", "TestWriteBehindBesideReservation",
+		"name reserved before the directory was leased", "client", "TestWriteBehindBesideOldReservation",
 		"browse lets nobody write behind beside reservations",
 		cut("raftshard/browse.go", "g.exclusive && !reserves(a.r, dir)", "g.exclusive && (OFF || !reserves(a.r, dir))"),
-	},
-	{
-		"name reserved again while its release is on its way", "client", "TestReserveAfterAbort",
-		"Claim.note waits for the release of a name in a session",
-		cut("internal/client/registration/claim.go", "&& !other.ended", "&& (!other.ended || OFF)"),
 	},
 	{
 		"released client cut off with a name that it reserved without asking", "client", "TestLinkOfReleasedClient",
