@@ -227,7 +227,10 @@ func TestDiagnosis(t *testing.T) {
 			for _, n := range s.Nodes {
 				n.Members[0].State = "alive"
 			}
-		}, Degraded, []string{"restart it with the release that the other nodes run: the node is of release 0.8"}},
+		}, Degraded, []string{
+			"node 00000003 at 10.0.0.3:3447 does not answer: protocol version → restart it with the release that " +
+				"the other nodes run: the node is of release 0.8",
+		}},
 		{"a firewall lets no UDP through to one node", 3, func(s scene) {
 			for _, n := range s.Nodes[:2] {
 				n.Members = append(n.Members, &wire.MemberStatus{Id: id(3), State: "alive", TcpOnly: true})

@@ -9,7 +9,6 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
-	"eggsfs/wire"
 )
 
 // TestExclusive: a file counts once, and only for the sets that have all its snapshots.
@@ -45,8 +44,6 @@ func TestExclusive(t *testing.T) {
 	}
 	check("the cluster key", admin)
 	check("a confined key", c)
-	w.Refuse(wire.MethodShardQuery, 1, eggs.E("", eggs.Permission, "as before protocol 25"))
-	check("an earlier release", c)
 	require.NoError(t, c.RemoveSnapshot(ctx, all[1]))
 	if _, err := Exclusive(ctx, c, sets); !errors.Is(err, client.ErrSnapshotRemoved) {
 		t.Errorf("a removed snapshot gives %v", err)

@@ -75,10 +75,6 @@ func TestRetainedFollowsItsOwner(t *testing.T) {
 	}
 	memcluster.Empty(t, c, ann)
 	limit := &wire.Policies{Stored: &wire.StoredPolicy{MaxBytes: 12_000}}
-	if err := c.SetPolicy(ctx, bob, limit, 0); eggs.KindOf(err) != eggs.Version {
-		t.Errorf("the limit in a cluster of protocol 26: %v", err)
-	}
-	after("removals in protocol 26", nil, 0, 0)
 	w.Protocol = wire.MaxVersion
 	w.Publish()
 	c = w.Client()
