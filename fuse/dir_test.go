@@ -17,7 +17,7 @@ import (
 // To make a file costs one lookup of its name and its publishing, and no request for attributes of its own. The
 // directory's times show each change.
 func TestRequestsOfACreate(t *testing.T) {
-	r := newTestMount(t)
+	r := newTestMount(t, func(c *Config) { c.DirTimeout = time.Hour }) // or the count depends on the time taken
 	needs.Programs(t, "setfattr")
 	var lookups, closes, others atomic.Int64
 	r.hook.Set(func(c memcluster.Call) error {
@@ -36,7 +36,6 @@ func TestRequestsOfACreate(t *testing.T) {
 	others.Store(0)
 	const n = 50
 	last := time.Time{}
-	begin := time.Now()
 	for i := range n {
 		name := r.path(fmt.Sprint("d/f", i))
 		f, err := os.Create(name)
@@ -50,9 +49,8 @@ func TestRequestsOfACreate(t *testing.T) {
 		}
 		last = fi.ModTime()
 	}
-	expiries := int64(time.Since(begin)/time.Second) + 1 // one request a second for each of / and d
-	// The name at the open, and again for setxattr's own path; / and d once a second.
-	if l := lookups.Load(); l > 2*n+2*expiries+2 {
+	// The name at the open, and again for setxattr's own path; / and d at the start.
+	if l := lookups.Load(); l > 2*n+4 {
 		t.Errorf("%d lookups for %d files", l, n)
 	}
 	if closes.Load() != n || others.Load() != 0 {

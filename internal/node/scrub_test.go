@@ -58,7 +58,7 @@ func TestDisksScrubThemselves(t *testing.T) {
 }
 
 // TestLostSegmentIsRebuilt: the blocks of a segment file that disappears, while the node runs or before a start, or
-// that is truncated, are rebuilt without a read or a scrub pass. The node reports a problem meanwhile.
+// that is truncated, are rebuilt without a read or a scrub pass. The status has a problem meanwhile.
 func TestLostSegmentIsRebuilt(t *testing.T) {
 	needs.Time(t)
 	n := startNode(t, Config{BlockServices: 4})
@@ -103,10 +103,12 @@ func TestLostSegmentIsRebuilt(t *testing.T) {
 		})
 		wait.Until(t, "the node is ready", n.isReady.Load)
 		wait.Until(t, "the block is replaced", func() bool {
-			problems := n.NodeStatus().Problems
+			st, err := n.ClusterStatus(t.Context())
+			require.NoError(t, err)
+			problems := st.Problems
 			replaced := !slices.Contains(span().BlockIDs(), lost.Block)
 			if !replaced && len(problems) == 0 {
-				t.Fatal("the node reports no problem before the repair")
+				t.Fatal("the status has no problem before the repair")
 			}
 			return replaced && len(problems) == 0
 		})
