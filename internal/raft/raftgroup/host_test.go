@@ -191,7 +191,7 @@ func (x *testNode) start(groups []eggs.GroupID) {
 		},
 		Fatal: func(err error) { t.Errorf("node %s: fatal: %v", x.id, err) },
 		// A sync takes no fake time, so no two writes would share one. The tests with processes sync.
-		noSync: x.c.net.memory != nil,
+		noSync: x.c.net.memory != nil, freeSpace: noRoomForArchive,
 	}
 	if os.Getenv("EGGS_TEST_LOG") != "" {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr,
@@ -413,3 +413,6 @@ func TestViewAt(t *testing.T) {
 
 // SetPeers is SetMesh for a cluster in which all these nodes are connected to each other.
 func (h *Host) SetPeers(ids []eggs.NodeID) { h.SetMesh(Mesh{Peers: ids, Witnesses: ids}) }
+
+// noRoomForArchive is the free space of a test's node, so that one which is behind catches up by a snapshot.
+func noRoomForArchive() int64 { return minReserve }

@@ -92,7 +92,7 @@ func runChild(conf string) error {
 			return d.DialContext(ctx, "tcp", c.Raft[to-1])
 		},
 		Timers: c.Timers, Truncate: c.Truncate,
-		state: o,
+		state: o, freeSpace: noRoomForArchive,
 	})
 	if err != nil {
 		return err
