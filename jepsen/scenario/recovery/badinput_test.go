@@ -158,7 +158,7 @@ func strangers(t *testing.T, c *cluster.Cluster, addr string) {
 		kind  eggs.Kind
 		words string
 	}{
-		{"a client of another version", c.Key(), newer, eggs.Version, "77 to 99"},
+		{"a client of another version", c.Key(), newer, eggs.Version, "needs a newer release (protocol 77)"},
 		{"another cluster's client", c.Key(), wrongCluster, eggs.WrongCluster, "00000000000000c2"},
 		{"a wrong key", other, wire.NewHello(0, 0, "of another key"), eggs.Permission, auth.NotThisKey},
 	} {
