@@ -22,8 +22,8 @@ jepsen sim bench long:
 	  sed -nE 's/^$@-([a-z0-9-]+):.*[#]- (.*)/  SUITE=\1|\2/p' tools/suites.mk | awk -F'|' '{ printf "%-26s %s\n", $$1, $$2 }'; \
 	  [ "$(SUITE)" = list ]; fi
 
-upgrade: needs ## upgrade a cluster of the last release while clients work, and migrate one of each earlier release; FROM=last,0.2 chooses releases, PART=features or PART=migrate a part (30 minutes, as root)
-	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen/scenario/upgrade -run 'UpgradeFromRelease/^$(PART)' -count=1 -v -timeout 7200s
+upgrade: needs build-main build-s3 ## upgrade a cluster of the last release while clients work, and migrate one of each earlier release; FROM=last,0.2 chooses releases, PART=features or PART=migrate a part (30 minutes, as root)
+	EGGS_TEST_BIN=$(abspath $(BIN)) EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen/scenario/upgrade -run 'UpgradeFromRelease/^$(PART)' -count=1 -v -timeout 7200s
 
 KUBE_TOOLS ?= $(BIN)/kubernetes
 KUBE_FLAGS  = -tools $(abspath $(KUBE_TOOLS)) -programs $(abspath $(BIN))/static
