@@ -221,6 +221,9 @@ bench-s3: build #- compare eggss3 with MinIO, versitygw over a folder and Seawee
 	@$(GO) build -C $(S3) -o $(abspath $(BIN))/ ./s3load
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --parts s3 --baseline none
 
+bench-interfaces: build #- copy files of 8 MiB to 4 GiB through the mount, the command, the Go package and S3, also with a node down (5 minutes a trial, as root; needs aws, minio, and 9 GiB in /dev/shm)
+	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --parts interfaces --baseline none
+
 bench-networks: build-main build-s3 #- compare plain TCP, EggsFS, SeaweedFS and CephFS on shaped links, and overload the nodes' links; BENCH_PARTS=streams,column,small,overload (8 minutes, as root; needs weed, Ceph)
 	@tools/needs.sh fusermount3 ip tc
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --networks

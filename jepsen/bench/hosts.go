@@ -47,6 +47,16 @@ func (e *env) hosts() []host {
 			e.eggsMount("direct", "mount, direct_io:", "--direct-io"),
 		},
 		{
+			"notls", "mount, no TLS", "--block-tls off, as the other systems have it",
+			[]string{"large"},
+			e.eggsMountOn(noTLS, "notls", "mount, no TLS:"),
+		},
+		{
+			"directnotls", "mount, direct_io, no TLS", "",
+			[]string{"large"},
+			e.eggsMountOn(noTLS, "directnotls", "mount, direct_io, no TLS:", "--direct-io"),
+		},
+		{
 			"stale", "mount, file timeout", "--file-timeout 1s: attributes may be as stale as JuiceFS's by default",
 			[]string{"listing"},
 			e.eggsMount("stale", "mount, file timeout:", "--file-timeout", "1s"),
@@ -61,12 +71,17 @@ func (e *env) hosts() []host {
 		{"seaweedfs", "SeaweedFS", "two copies, nothing synced", all, e.seaweed},
 		{
 			"juicefs", "JuiceFS", "one copy in MinIO, Redis synced each second and with its client cache, no TLS", all,
-			e.juice("juicefs", "JuiceFS:"),
+			e.juice("juicefs", "JuiceFS:", "http"),
+		},
+		{
+			"juicetls", "JuiceFS, TLS", "with TLS to MinIO",
+			[]string{"large"},
+			e.juice("juicetls", "JuiceFS, TLS:", "https"),
 		},
 		{
 			"writeback", "JuiceFS, writeback", "timed until everything is uploaded",
 			[]string{"jobs", "dataset"},
-			e.juice("writeback", "JuiceFS, writeback:", "--writeback"),
+			e.juice("writeback", "JuiceFS, writeback:", "http", "--writeback"),
 		},
 		{"cephfs", "CephFS", "three synced replicas, ceph-fuse", all, e.ceph},
 	}
@@ -74,6 +89,9 @@ func (e *env) hosts() []host {
 
 var (
 	peerSystems = []string{"seaweedfs", "juicefs", "writeback", "cephfs"}
+
+	// noTLS are the flags of nodes and mounts that send blocks in the clear.
+	noTLS = []string{"--block-tls", "off"}
 
 	// baselineSystems are also measured with the baseline.
 	baselineSystems = []string{"library", "mount", "behind"}
@@ -154,8 +172,13 @@ func (m *renewable) peak() float64 { return max(m.peakMiB, memory([]int{m.daemon
 
 // eggsMount is EggsFS through a mount.
 func (e *env) eggsMount(name, label string, flags ...string) func(context.Context) (*running, error) {
+	return e.eggsMountOn(nil, name, label, flags...)
+}
+
+// eggsMountOn is eggsMount with flags that both the nodes and the mounts get.
+func (e *env) eggsMountOn(both []string, name, label string, flags ...string) func(context.Context) (*running, error) {
 	return func(ctx context.Context) (*running, error) {
-		c, err := e.cluster(ctx, 3)
+		c, err := e.cluster(ctx, 3, both...)
 		if err != nil {
 			return nil, err
 		}
@@ -173,7 +196,7 @@ func (e *env) eggsMount(name, label string, flags ...string) func(context.Contex
 			}
 		}
 		r.mount = func() (system, func(), error) {
-			s, unmount, err := c.viaMount(name, label, append([]string{"--spill-dir", c.dir}, flags...)...)
+			s, unmount, err := c.viaMount(name, label, slices.Concat([]string{"--spill-dir", c.dir}, both, flags)...)
 			s.dir += top
 			return s, unmount, err
 		}

@@ -2,9 +2,15 @@ package main
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,7 +26,8 @@ const (
 )
 
 // juice returns what starts JuiceFS with Redis and MinIO. Its mounts get the flags, and use Redis's client cache.
-func (e *env) juice(name, label string, flags ...string) func(context.Context) (*running, error) {
+// scheme is that of MinIO's URL: http or https.
+func (e *env) juice(name, label, scheme string, flags ...string) func(context.Context) (*running, error) {
 	return func(ctx context.Context) (*running, error) {
 		program, err := e.program(ctx, "juicefs", "--version")
 		if err != nil {
@@ -36,7 +43,7 @@ func (e *env) juice(name, label string, flags ...string) func(context.Context) (
 		if err != nil {
 			return nil, err
 		}
-		meta, err := g.formatJuice(ctx, program, password, ports[0], ports[1])
+		meta, err := g.formatJuice(ctx, program, password, scheme, ports[0], ports[1])
 		if err != nil {
 			g.end()
 			return nil, err
@@ -58,7 +65,9 @@ func (e *env) juice(name, label string, flags ...string) func(context.Context) (
 
 // formatJuice starts Redis, with its log synced each second, and MinIO. It makes a file system in them, and returns
 // the URL of its metadata.
-func (g *group) formatJuice(ctx context.Context, program, password string, redisPort, minioPort int) (string, error) {
+func (g *group) formatJuice(
+	ctx context.Context, program, password, scheme string, redisPort, minioPort int,
+) (string, error) {
 	redis, err := g.e.program(ctx, "redis-server", "--version")
 	if err != nil {
 		return "", err
@@ -73,15 +82,22 @@ func (g *group) formatJuice(ctx context.Context, program, password string, redis
 		"--requirepass", password, "--appendonly", "yes", "--appendfsync", "everysec"); err != nil {
 		return "", err
 	}
+	roots := x509.NewCertPool()
+	if scheme == "https" {
+		if err := g.certifyMinIO(ip, roots); err != nil {
+			return "", err
+		}
+	}
 	if err := g.serve(minioAddr, minio, g.minioArgs(minioAddr)...); err != nil {
 		return "", err
 	}
-	if err := awaitMinIO(ctx, minioAddr); err != nil {
+	minioURL := scheme + "://" + minioAddr
+	if err := awaitMinIO(ctx, minioURL, roots); err != nil {
 		return "", err
 	}
 	meta := "redis://:" + password + "@" + redisAddr + "/1"
 	cmd := exec.CommandContext(ctx, program, "--no-agent", "format", "--storage", "minio",
-		"--bucket", "http://"+minioAddr+"/bench", "--access-key", minioUser, "--secret-key", password, meta, "bench")
+		"--bucket", minioURL+"/bench", "--access-key", minioUser, "--secret-key", password, meta, "bench")
 	cmd.Env = append(os.Environ(), g.vars...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("juicefs format at %s: %w: %s", redisAddr, err, last(string(out), 300))
@@ -105,11 +121,31 @@ func (g *group) minioArgs(addr string) []string {
 	}
 }
 
+// certifyMinIO makes the self-signed certificate with which the group's MinIO will serve TLS. roots and the group's
+// programs trust it.
+func (g *group) certifyMinIO(ip string, roots *x509.CertPool) error {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return err
+	}
+	template := &x509.Certificate{IPAddresses: []net.IP{net.ParseIP(ip)}, NotAfter: time.Now().Add(24 * time.Hour)}
+	signed, signErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	dir, public := filepath.Join(g.dir, "certs"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed})
+	roots.AppendCertsFromPEM(public)
+	g.vars = append(g.vars, "SSL_CERT_FILE="+dir+"/public.crt")
+	return errors.Join(signErr, err, os.Mkdir(dir, 0o700), os.WriteFile(dir+"/public.crt", public, 0o600),
+		os.WriteFile(dir+"/private.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
+}
+
 // awaitMinIO waits until MinIO takes writes. It listens earlier.
-func awaitMinIO(ctx context.Context, addr string) error {
-	direct := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: stopLimit} // without a proxy
+func awaitMinIO(ctx context.Context, url string, roots *x509.CertPool) error {
+	direct := http.Client{ // without a proxy
+		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}},
+		Timeout:   stopLimit,
+	}
 	for end := time.Now().Add(startLimit); ; {
-		answer, err := direct.Get("http://" + addr + "/minio/health/cluster")
+		answer, err := direct.Get(url + "/minio/health/cluster")
 		if err == nil {
 			answer.Body.Close()
 			if answer.StatusCode == http.StatusOK {
@@ -118,7 +154,7 @@ func awaitMinIO(ctx context.Context, addr string) error {
 			err = errors.New(answer.Status)
 		}
 		if time.Now().After(end) || !sleep(ctx, 100*time.Millisecond) {
-			return fmt.Errorf("wait for MinIO at %s: not ready after %s: %w", addr, startLimit, err)
+			return fmt.Errorf("wait for MinIO at %s: not ready after %s: %w", url, startLimit, err)
 		}
 	}
 }

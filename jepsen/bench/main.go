@@ -31,14 +31,15 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
                  more, a part that shows a regression gets 6 further trials
   --tree N       files in the tree of the jobs, a multiple of 10 (BENCH_TREE, default 600, with --short 300)
   --parts LIST   only these (BENCH_PARTS): start,idle,library,metrics,mount,shared,list,jobs,listing,walks,dataset,
-                 large,writers,cache,slow,failover, and on request s3, whose systems are eggss3, minio, versitygw and
-                 seaweeds3
+                 large,writers,cache,slow,failover. On request: s3, whose systems are eggss3, minio, versitygw and
+                 seaweeds3; and interfaces, whose systems are mount, mount4k, command, package, eggss3 and minio
   --systems LIST the file systems that the parts from mount to writers compare (BENCH_SYSTEMS):
                  library,mount,behind,direct,stale,loopback,plain, and seaweedfs,juicefs,writeback,cephfs (by default
                  only for dataset). behind, direct and stale are mounts with --write-behind, --direct-io and
-                 --file-timeout 1s, and writeback is JuiceFS with --writeback
+                 --file-timeout 1s, and writeback is JuiceFS with --writeback. For large there are also notls, a mount
+                 with --block-tls off; directnotls, the same with --direct-io; and juicetls, JuiceFS with TLS to MinIO
   --peers        the same as --parts mount,shared,list,jobs,listing,dataset,large,writers
-                 --systems mount,behind,direct,stale,loopback,seaweedfs,juicefs,writeback,cephfs
+                 --systems mount,behind,direct,stale,loopback,notls,juicetls,seaweedfs,juicefs,writeback,cephfs
   --million      instead: 1,000,000 files (BENCH_FILES) against 10,000
   --networks     instead: shaped links, in one trial and as root. The parts are streams,column,small,overload.
                  The first three compare the systems tcp,mount,seaweedfs,cephfs
@@ -50,8 +51,8 @@ The parts from mount to cache need root: servers and clients are on different ho
 dataset, mounts work in a changeable home with a quota. A round trip takes about 0.4 ms from mount to listing, and
 5 ms in walks.
 
-weed, juicefs, redis-server, minio, versitygw, ceph, ceph-mon, ceph-osd, ceph-mds and ceph-fuse are taken from PATH, or
-from variables such as BENCH_WEED and BENCH_REDIS_SERVER. If one is missing, its row says so.
+weed, juicefs, redis-server, minio, versitygw, aws, ceph, ceph-mon, ceph-osd, ceph-mds and ceph-fuse are taken from PATH,
+or from variables such as BENCH_WEED and BENCH_REDIS_SERVER. If one is missing, its row says so.
 
 Exit codes: 0 measured (targets may be missed), 1 could not run, or interrupted, 2 usage.
 `
@@ -89,15 +90,8 @@ func run(args []string) int {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		return 1
 	}
-	if len(args) == 4 && args[0] == "loopback" { // started by this program
-		if err := serveLoopback(args[1], args[2], args[3]); err != nil {
-			fmt.Fprintln(os.Stderr, "bench:", err)
-			return 1
-		}
-		return 0
-	}
-	if len(args) == 1 && args[0] == "rank" { // likewise
-		if err := serveRank(os.Stdin, os.Stdout); err != nil {
+	if serve := subprocess(args); serve != nil {
+		if err := serve(); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			return 1
 		}
@@ -165,11 +159,24 @@ func run(args []string) int {
 	default:
 		err = e.all(ctx, cmp.Or(*baseline, "last"))
 	}
-	if err != nil {
+	if err != nil && ctx.Err() == nil { // after an interrupt the rows so far are printed
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		return 1
 	}
 	return e.finish(ctx, *out)
+}
+
+// subprocess returns what this program does if it has started itself with the arguments, and otherwise nil.
+func subprocess(args []string) func() error {
+	switch {
+	case len(args) == 4 && args[0] == "loopback":
+		return func() error { return serveLoopback(args[1], args[2], args[3]) }
+	case len(args) == 1 && args[0] == "rank":
+		return func() error { return serveRank(os.Stdin, os.Stdout) }
+	case len(args) > 0 && args[0] == "copy":
+		return func() error { return copyFiles(args[1:]) }
+	}
+	return nil
 }
 
 // choose notes which parts and systems are measured. Both are lists of names, "" for the usual ones.
@@ -182,7 +189,7 @@ func (e *env) choose(parts, systems string, peers bool) error {
 	e.systems = []string{"library", "mount", "behind", "direct", "stale", "loopback", "plain"}
 	if peers {
 		e.parts = []string{"mount", "shared", "list", "jobs", "listing", "dataset", "large", "writers"}
-		e.systems = append([]string{"mount", "behind", "direct", "stale", "loopback"}, peerSystems...)
+		e.systems = append([]string{"mount", "behind", "direct", "stale", "loopback", "notls", "juicetls"}, peerSystems...)
 	}
 	if parts != "" {
 		e.parts = strings.Split(parts, ",")
@@ -190,7 +197,7 @@ func (e *env) choose(parts, systems string, peers bool) error {
 	if systems != "" {
 		e.systems, e.chosen = strings.Split(systems, ","), true
 	}
-	all = append(all, "s3") // it needs programs that `make bench` does not build
+	all = append(all, "s3", "interfaces") // they need programs that `make bench` does not build
 	for _, name := range e.parts {
 		if !slices.Contains(all, name) {
 			return fmt.Errorf("no part is called %q; there are %s", name, strings.Join(all, ", "))
@@ -198,7 +205,7 @@ func (e *env) choose(parts, systems string, peers bool) error {
 	}
 	for _, name := range e.systems {
 		known := slices.ContainsFunc(e.hosts(), func(h host) bool { return h.system == name })
-		if !known && !slices.Contains(gateways, name) {
+		if !known && !slices.Contains(gateways, name) && !slices.Contains(interfaces, name) {
 			return fmt.Errorf("no system is called %q", name)
 		}
 	}
@@ -258,6 +265,7 @@ func (e *env) all(ctx context.Context, baseline string) error {
 	})
 	e.part(ctx, "slow", "Slow disks", e.slowDisk)
 	e.part(ctx, "s3", "S3", e.s3)
+	e.part(ctx, "interfaces", "Copies through each interface", e.interfaces)
 	// One turn of failover has all its trials.
 	e.againstBaseline(ctx, "failover", "Failover: every one of 256 shards takes a write again", 1, e.failover)
 	return nil

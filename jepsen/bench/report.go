@@ -35,19 +35,23 @@ type Row struct {
 }
 
 // Target is what a row's value must be: below or above a limit in the row's unit. Or below or above Limit and Times
-// the value of another row, Of. With Or there are two such rows, of which the lower counts, or the higher. One that is
-// not there or has failed does not count. With Baseline, the other row is the same row of the baseline.
+// the value of another row, Of. With Or there are several such rows, of which the lowest counts, or the highest. One that
+// is not there or has failed does not count. With Baseline, the other row is the same row of the baseline.
 type Target struct {
 	Key    string
 	Op     string // "<", "≤" or "≥"
 	Limit  float64
 	Times  float64
-	Of, Or string
+	Of     string
+	Or     []string
 	Higher bool
 	Label  string // what Of is called
 
 	Baseline bool
 }
+
+// others returns the keys of the rows that the target compares with.
+func (t Target) others() []string { return append([]string{t.Of}, t.Or...) }
 
 // Report is a whole run.
 type Report struct {
@@ -167,7 +171,7 @@ func (r *Report) limit(t Target, row *Row) (limit float64, text string, there bo
 		values = append(values, row.baselineValue())
 	}
 	failed := false
-	for _, key := range []string{t.Of, t.Or} {
+	for _, key := range t.others() {
 		if other := r.find(key); other != nil && other.Failed == "" {
 			values = append(values, other.Value)
 		} else if other != nil {

@@ -35,11 +35,11 @@ var sampleTargets = []Target{
 	{Key: "idle.cpu", Op: "≤", Limit: 10},
 	{Key: "mount.create", Op: "≥", Limit: 1000},
 	{Key: "mount.create", Op: "≥", Times: 0.8, Of: "loopback.create", Label: "loopback"},
-	{Key: "mount.create", Op: "≥", Times: 1, Of: "loopback.create", Or: "slow.create", Label: "the slower"},
+	{Key: "mount.create", Op: "≥", Times: 1, Of: "loopback.create", Or: []string{"slow.create"}, Label: "the slower"},
 	{Key: "mount.create", Op: "≥", Times: 2.5, Of: "juicefs.create", Label: "JuiceFS"},
 	{Key: "mount.create", Op: "≥", Times: 6, Of: "seaweedfs.create", Label: "SeaweedFS"},
-	{Key: "mount.create", Op: "≥", Times: 1, Of: "juicefs.create", Or: "slow.create", Label: "the one that ran"},
-	{Key: "mount.create", Op: "≤", Times: 0.5, Of: "loopback.create", Or: "slow.create", Higher: true, Limit: 50, Label: "the faster"},
+	{Key: "mount.create", Op: "≥", Times: 1, Of: "juicefs.create", Or: []string{"slow.create"}, Label: "the one that ran"},
+	{Key: "mount.create", Op: "≤", Times: 0.5, Of: "loopback.create", Or: []string{"slow.create"}, Higher: true, Limit: 50, Label: "the faster"},
 	{Key: "mount.create", Op: "≥", Times: 0.8, Baseline: true, Label: "baseline"},
 	{Key: "idle.cpu", Op: "≤", Times: 1.5, Baseline: true, Label: "baseline"},
 	{Key: "kill", Op: "<", Limit: 0.5},
@@ -175,6 +175,9 @@ func TestRows(t *testing.T) {
 	if r := e.rep.find("mount.large.1.write:servers"); r == nil || int(r.Value*100) != 614 {
 		t.Errorf("6 ms of two servers for a MiB are %+v", r)
 	}
+	if r := e.rep.find("mount.large.1.write:cpu"); r == nil || int(r.Value*100) != 1024 {
+		t.Errorf("10 ms of all for a MiB are %+v", r)
+	}
 	if r := e.rep.find("mount.large.1.read"); r == nil || !strings.Contains(r.Failed, "no space") || r.Verdict != "" {
 		t.Errorf("what failed is %+v", r)
 	}
@@ -187,10 +190,10 @@ func TestRows(t *testing.T) {
 func TestTargetsHaveRows(t *testing.T) {
 	systems := []string{
 		"start", "idle", "library", "mount", "behind", "direct", "stale", "plain", "juicefs", "writeback", "seaweedfs",
-		"failover", "large", "slow", "cached", "metrics",
+		"failover", "large", "slow", "cached", "metrics", "notls", "juicetls", "cephfs", "command", "package",
 	}
 	for _, target := range targets {
-		for _, key := range []string{target.Key, target.Of, target.Or} {
+		for _, key := range append(target.others(), target.Key) {
 			name, _, _ := strings.Cut(key, ".")
 			if key != "" && !slices.Contains(systems, name) {
 				t.Errorf("target %q: there is no %q", key, name)

@@ -26,6 +26,7 @@ type gateway struct {
 	system
 	url string
 	end func()
+	rig *rig // the cluster behind eggss3
 }
 
 // gateways are the names that BENCH_SYSTEMS has for them.
@@ -163,6 +164,7 @@ func (e *env) eggsS3(ctx context.Context) (*gateway, error) {
 	}
 	gatewayPIDs := s.pids()
 	s.pids, s.end = func() []int { return append(c.pids(), gatewayPIDs...) }, end
+	s.rig = c
 	return s, nil
 }
 
@@ -192,7 +194,7 @@ func (e *env) minioS3(ctx context.Context) (*gateway, error) {
 	}
 	s, err := g.s3(program, g.minioArgs)
 	if err == nil {
-		err = awaitMinIO(ctx, strings.TrimPrefix(s.url, "http://"))
+		err = awaitMinIO(ctx, s.url, nil)
 	}
 	if err != nil {
 		g.end()
@@ -267,7 +269,7 @@ func (g *group) s3(program string, args func(addr string) []string) (*gateway, e
 	if err != nil {
 		return nil, err
 	}
-	addr := fmt.Sprintf("127.0.0.1:%d", ports[0])
+	addr := fmt.Sprintf("%s:%d", g.e.servers.ip(), ports[0])
 	if err := g.serve(addr, program, args(addr)...); err != nil {
 		return nil, err
 	}

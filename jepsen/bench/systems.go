@@ -25,8 +25,8 @@ type rig struct {
 }
 
 // cluster starts nodes in a directory of their own and waits until they are ready.
-func (e *env) cluster(ctx context.Context, nodes int) (*rig, error) {
-	c, err := e.prepare(cluster.Config{Nodes: nodes, In: e.servers.net})
+func (e *env) cluster(ctx context.Context, nodes int, flags ...string) (*rig, error) {
+	c, err := e.prepare(cluster.Config{Nodes: nodes, In: e.servers.net, Args: flags})
 	if err == nil {
 		err = c.Start(ctx)
 	}
@@ -143,13 +143,12 @@ func (d *daemon) end() {
 }
 
 // fuse starts a program that mounts something at dir, and waits until it has.
-func (e *env) fuse(
-	dir, name string, env []string, program string, args ...string,
-) (d *daemon, unmount func(), err error) {
-	if d, err = e.daemon(e.clients, name, env, program, args...); err != nil {
+func (e *env) fuse(dir, name string, env []string, program string, args ...string) (*daemon, func(), error) {
+	d, err := e.daemon(e.clients, name, env, program, args...)
+	if err != nil {
 		return nil, nil, err
 	}
-	unmount = func() {
+	unmount := func() {
 		if syscall.Unmount(dir, 0) == nil {
 			select { // it writes what it still has, and ends
 			case <-d.done:

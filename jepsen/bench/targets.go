@@ -18,12 +18,13 @@ const (
 
 // targets are what EggsFS is to reach, by the keys of the rows. None is a speed of one machine: speeds are compared
 // with what the same run has measured.
-var targets = slices.Concat(baselineTargets(), peerTargets(), []Target{
+var targets = slices.Concat(baselineTargets(), peerTargets(), streamTargets(), []Target{
 	{Key: "idle.memory", Op: "≤", Limit: 300},
 	{Key: "mount.dataset:memory", Op: "<", Limit: 512},
 	{Key: "behind.dataset:memory", Op: "<", Limit: 512},
 	{Key: "library.large:memory", Op: "<", Limit: 512},
-	{Key: "mount.large:memory", Op: "<", Limit: 512},
+	{Key: "mount.large:memory", Op: "<", Limit: 300},
+	{Key: "notls.large:memory", Op: "<", Limit: 300},
 
 	{Key: "direct.large.1.read:client", Op: "≤", Times: 1, Of: "mount.large.1.read:client", Label: "the default"},
 	{Key: "direct.large.4.read:client", Op: "≤", Times: 1, Of: "mount.large.4.read:client", Label: "the default"},
@@ -112,16 +113,47 @@ func peerTargets() (all []Target) {
 		juice("≥", 1, system, peer, "110k.1.put", "110k.8.put", "1m.1.put", "1m.8.put")
 		juice("≤", 1, system, peer, "jobs.tar", "jobs.clone", "jobs.chmod")
 	}
-	juice("≥", 1, "mount", "juicefs", "1k.16.create", "1k.16.unlink", "fsync.1.put", "fsync.8.put", "large.1.write",
+	juice("≥", 1, "mount", "juicefs", "1k.16.create", "1k.16.unlink", "fsync.1.put", "fsync.8.put",
 		"writers.write", "shared.create")
 	juice("≤", 1, "mount", "juicefs", "jobs.link", "jobs.ls")
 	juice("≤", 1, "stale", "juicefs", "jobs.listing")
 	juice("≤", 1/0.9, "mount", "juicefs", "jobs.lslinks")
-	for _, row := range []string{"110k.1.get", "110k.8.get", "stream.read", "large.1.read"} {
+	for _, row := range []string{"110k.1.get", "110k.8.get", "stream.read"} {
 		all = append(all, Target{
-			Key: "mount." + row, Op: "≥", Times: 1, Of: "seaweedfs." + row, Or: "juicefs." + row, Higher: true,
-			Label: "the better peer",
+			Key: "mount." + row, Op: "≥", Times: 1, Of: "seaweedfs." + row, Or: []string{"juicefs." + row},
+			Higher: true, Label: "the better peer",
 		})
+	}
+	return all
+}
+
+// streamTargets compare large files like for like: without TLS with the best peer, and with TLS with JuiceFS, which has
+// it too. CPU time is that of clients and servers together.
+func streamTargets() (all []Target) {
+	best := func(system, row, op string, times float64) {
+		all = append(all, Target{
+			Key: system + "." + row, Op: op, Times: times, Higher: op == "≥", Label: "the best peer",
+			Of: "juicefs." + row, Or: keys([]string{"seaweedfs", "cephfs"}, row),
+		})
+	}
+	for _, x := range []struct {
+		action    string
+		rate, cpu float64 // by which EggsFS without TLS is better
+	}{{"write", 1.2, 1.8}, {"read", 1.5, 1.3}} {
+		for _, row := range []string{"large.1." + x.action, "large.4." + x.action} {
+			best("notls", row, "≥", x.rate)
+			best("notls", row+":cpu", "≤", 1/x.cpu)
+			best("mount", row, "≥", 1)
+			all = append(all, Target{
+				Key: "mount." + row + ":cpu", Op: "≤", Times: 1, Of: "juicetls." + row + ":cpu", Label: "JuiceFS with TLS",
+			})
+		}
+	}
+	for _, shape := range copyShapes {
+		row := shape.variant() + ".read:cpu"
+		for _, key := range keys([]string{"command", "package"}, row) {
+			all = append(all, Target{Key: key, Op: "<", Times: 1, Of: "mount." + row, Label: "the mount"})
+		}
 	}
 	return all
 }

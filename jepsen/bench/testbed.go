@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"net"
 	"path/filepath"
 	"strings"
@@ -35,7 +34,8 @@ func (p place) within(f func() error) error {
 	return p.net.Within(p.endpoint, f)
 }
 
-// testbed gives the servers and the clients that are started from now on a network namespace each.
+// testbed gives the servers and the clients that are started from now on a network namespace each. All get
+// the same congestion control.
 func (e *env) testbed() error { return e.testbedOn(netns.NewNetwork) }
 
 func (e *env) testbedOn(newNetwork func() (*netns.Network, error)) error {
@@ -44,14 +44,14 @@ func (e *env) testbedOn(newNetwork func() (*netns.Network, error)) error {
 		return err
 	}
 	e.undo = append(e.undo, network.Close)
+	network.UseCubic()
 	for _, p := range []*place{&e.servers, &e.clients} {
 		p.net, p.endpoint = network, network.Nodes()
 		addr, _, err := network.Add()
 		if err != nil {
 			return err
 		}
-		p.addr, _, err = net.SplitHostPort(addr)
-		if err := errors.Join(err, network.UseCubic(p.endpoint)); err != nil {
+		if p.addr, _, err = net.SplitHostPort(addr); err != nil {
 			return err
 		}
 	}
@@ -76,11 +76,6 @@ func (e *env) testbedCluster(ctx context.Context) (c testbedCluster, err error) 
 	c.rig, err = e.prepare(cluster.Config{Nodes: 3, In: e.servers.net, Args: []string{"--block-services", "2"}})
 	if err != nil {
 		return c, err
-	}
-	for _, n := range c.Nodes() {
-		if err := c.Network().UseCubic(n.Net); err != nil {
-			return c, err
-		}
 	}
 	if err := c.Start(ctx); err != nil {
 		return c, err

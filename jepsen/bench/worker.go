@@ -183,7 +183,7 @@ func (e *env) row(s system, j job, action string, f []result, failed error) {
 }
 
 // addCPU adds the CPU time of new trials of a row to rows of their own, if these have a target. It returns a note on
-// all trials so far. scale converts milliseconds to unit. With a mount, client and servers are counted apart.
+// all trials so far. scale converts milliseconds to unit. With a mount, client and servers are also counted apart.
 func (e *env) addCPU(s system, row *Row, trials []result, unit string, scale float64) string {
 	type share struct {
 		key, label string
@@ -191,10 +191,10 @@ func (e *env) addCPU(s system, row *Row, trials []result, unit string, scale flo
 	}
 	shares := []share{{"cpu", "CPU", func(r result) float64 { return r.CPU * scale }}}
 	if s.daemon > 0 && s.dir != "" {
-		shares = []share{
+		shares = append(shares, []share{
 			{"client", "CPU of the client", func(r result) float64 { return (r.CPU - r.serversCPU(s.daemon)) * scale }},
 			{"servers", "CPU of the servers", func(r result) float64 { return r.serversCPU(s.daemon) * scale }},
-		}
+		}...)
 	}
 	var notes []string
 	for _, share := range shares {
@@ -204,7 +204,8 @@ func (e *env) addCPU(s system, row *Row, trials []result, unit string, scale flo
 		}
 		row.cpu[share.key] = append(row.cpu[share.key], values...)
 		notes = append(notes, share.label+" "+quantity(median(row.cpu[share.key]), unit))
-		if slices.ContainsFunc(targets, func(t Target) bool { return t.Key == key || t.Of == key }) {
+		names := func(t Target) bool { return t.Key == key || slices.Contains(t.others(), key) }
+		if slices.ContainsFunc(targets, names) {
 			e.rep.addTrial(Row{
 				Key: key, Part: row.Part, What: row.What + ": " + share.label, Unit: unit, Values: values,
 			})

@@ -38,6 +38,7 @@ type Network struct {
 	subnet byte   // 10.213.subnet.0/24
 	cuts   cutRules
 	lan    *lan // nil: endpoints have a veth
+	cubic  atomic.Bool
 
 	releaseSubnet func()
 
@@ -158,10 +159,14 @@ func (n *Network) add(node int) error {
 	); err != nil {
 		return err
 	}
-	for _, args := range []string{
+	steps := []string{
 		"link set lo up", "link set " + inner + " name eth0",
 		"addr add " + n.address(node) + "/24 dev eth0", "link set eth0 up",
-	} {
+	}
+	if n.cubic.Load() {
+		steps = append(steps, fmt.Sprintf("route replace 10.213.%d.0/24 dev eth0 congctl cubic", n.subnet))
+	}
+	for _, args := range steps {
 		if _, err := run("", "ip", append([]string{"-n", ns}, strings.Fields(args)...)...); err != nil {
 			return err
 		}

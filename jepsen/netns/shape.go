@@ -107,9 +107,6 @@ func (l *Link) Traffic() (t Traffic, err error) {
 	return t, nil
 }
 
-// UseCubic gives an endpoint's future connections the default congestion control of Linux, whatever the machine uses.
-func (n *Network) UseCubic(endpoint int) error {
-	_, err := run("", "ip", "-n", n.namespace(endpoint), "route", "replace", fmt.Sprintf("10.213.%d.0/24", n.subnet),
-		"dev", "eth0", "congctl", "cubic")
-	return err
-}
+// UseCubic gives the endpoints that are added from now on the default congestion control of Linux, whatever the machine
+// uses.
+func (n *Network) UseCubic() { n.cubic.Store(true) }

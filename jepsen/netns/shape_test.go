@@ -2,6 +2,7 @@ package netns
 
 import (
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +15,6 @@ func TestRateAndDelay(t *testing.T) {
 	needs.Programs(t, "tc")
 	const size = 1 << 20
 	n := network(t, 2)
-	require.NoError(t, n.UseCubic(1))
 	echo(t, n, 0)
 	shape := Shape{Mbit: 10, Queue: 50 * time.Millisecond, RoundTrip: 20 * time.Millisecond}
 	for endpoint := range 2 { // the receiver, then the sender
@@ -63,5 +63,21 @@ func TestQueue(t *testing.T) {
 	}
 	if _, err := n.Shape(0, Shape{Mbit: 1}); err == nil {
 		t.Error("a link without a queue is accepted")
+	}
+}
+
+// TestUseCubic: a benchmark once gave it only to the other systems, whose endpoints it knew.
+func TestUseCubic(t *testing.T) {
+	n := network(t, 0)
+	n.UseCubic()
+	_, _, err := n.Add()
+	require.NoError(t, err)
+	client, err := n.AddClient()
+	require.NoError(t, err)
+	for _, endpoint := range []int{0, client} {
+		route, err := run("", "ip", "-n", n.namespace(endpoint), "route", "get", n.address(Host))
+		if err != nil || !strings.Contains(route, "congctl cubic") {
+			t.Errorf("endpoint %d has the route %q, %v", endpoint, route, err)
+		}
 	}
 }
