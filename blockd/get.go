@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -28,7 +29,11 @@ const (
 	// copyBytes is the size up to which pages are copied, to go out with the answer's one
 	// write: a second packet would wake the reader twice, which costs more.
 	copyBytes = 64 << 10
+	// plaintextBytes are read from a file at a time for a TLS connection. Package bulk holds about as many again.
+	plaintextBytes = transferBytes / 2
 )
+
+var plaintexts = sync.Pool{New: func() any { return new([plaintextBytes]byte) }}
 
 // get sends pages as they are on the disk, after their checksums.
 func (c *conn) get(req *wire.GetBlock) error {
@@ -156,8 +161,8 @@ func (c *conn) send(s *service, id eggs.BlockID, file *os.File, off, n int64) er
 	}
 	var buf []byte
 	if _, ok := c.nc.(io.ReaderFrom); !ok {
-		b := transfers.Get().(*[transferBytes]byte)
-		defer transfers.Put(b)
+		b := plaintexts.Get().(*[plaintextBytes]byte)
+		defer plaintexts.Put(b)
 		buf = b[:]
 	}
 	for n > 0 {

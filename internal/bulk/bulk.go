@@ -8,8 +8,9 @@ import (
 	"sync"
 )
 
-// bufferBytes hold four records, and a short one. Sixteen took as much CPU time.
-const bufferBytes = 68 << 10
+// bufferBytes hold sixteen records, and a short one. Four are just more than the kernel's largest packet, so each
+// write of them would send a tiny second one.
+const bufferBytes = 260 << 10
 
 var buffers = sync.Pool{New: func() any { return new([bufferBytes]byte) }}
 

@@ -20,7 +20,7 @@ func (r *recorder) Write(p []byte) (int, error) {
 }
 
 func TestGather(t *testing.T) {
-	const records, size = 9, 16<<10 + 22
+	const records, size = 33, 16<<10 + 22
 	var want []byte
 	raw := &recorder{}
 	c := &Conn{Conn: raw}
