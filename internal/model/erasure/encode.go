@@ -144,15 +144,12 @@ func (e *Encoded) encodeStripes(own int) error {
 			for b := range round {
 				round[b] = e.Blocks[b][s][at:end]
 			}
-			for b := range d {
-				sums[b].add(round[b])
-			}
-			if code != nil {
+			if code != nil { // first, since it fetches cells from memory much faster than the checksums would
 				if err := code.Encode(round); err != nil {
 					return &eggs.Error{Op: "erasure.Encode", Kind: eggs.Invalid, Err: err}
 				}
 			}
-			for b := d; b < own; b++ {
+			for b := range own {
 				sums[b].add(round[b])
 			}
 		}
