@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"eggsfs/client"
@@ -16,6 +17,7 @@ import (
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/wire"
 )
 
 var (
@@ -117,6 +119,50 @@ func TestUploadsFollowTheMachine(t *testing.T) {
 			mustWrite(t, f, data[len(got):])
 			mustClose(t, f)
 			wantContent(t, c, f.ID(), data)
+		})
+	}
+}
+
+// Several writers have no more in flight than one, which takes fresh memory. A single busy writer keeps its two
+// uploads, also if they are padded.
+func TestWritersShareOnePipeline(t *testing.T) {
+	needs.Time(t)
+	const mib = 1 << 20
+	for name, x := range map[string]struct {
+		writers, busy int
+		parity        eggs.Parity
+		wantMiB       int64
+	}{
+		"one writer":       {1, 1, eggs.Parity{D: 4, P: 2}, 96},
+		"padded spans":     {1, 1, eggs.Parity{D: 5, P: 1}, 77},
+		"four writers":     {4, 4, eggs.Parity{D: 4, P: 2}, 96},
+		"one of four busy": {4, 1, eggs.Parity{D: 4, P: 2}, 48},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
+				c, data := mountClient(t, smallMount, eggs.ClassFlash, mib), content(mib)
+				class := &wire.SpanClass{MaxSize: 32 * mib, D: uint32(x.parity.D), P: uint32(x.parity.P)}
+				policy := &wire.Policies{Span: &wire.SpanPolicy{Classes: []*wire.SpanClass{class}}}
+				must(t, c.SetPolicy(bg, eggs.Root, policy, 0))
+				files := writeInTurn(t, c, x.writers, bytes.Repeat(data, 5))
+				for _, f := range files { // their next spans follow the number of writers
+					must(t, f.(client.Saver).Save(bg))
+				}
+				var wg sync.WaitGroup
+				wg.Go(func() {
+					for i, err := 0, error(nil); err == nil; i++ {
+						_, err = files[i%x.busy].Write(data)
+					}
+				})
+				synctest.Wait()
+				if got := client.FlashUploadBytes(c) / mib; got != x.wantMiB {
+					t.Errorf("%d MiB are in flight, want %d", got, x.wantMiB)
+				}
+				for _, f := range files {
+					f.Abort()
+				}
+				wg.Wait()
+			})
 		})
 	}
 }

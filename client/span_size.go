@@ -4,6 +4,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/client/streams"
+	"eggsfs/internal/machine"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/placement"
 )
@@ -13,12 +14,11 @@ const (
 	maxWriteSpan = streams.MaxSpan
 	minWriteSpan = streams.MinSpan
 
-	// A stream holds at most one span that is being filled, one being encoded, one being uploaded, and the parity of
-	// the last two: 4 spans with a 4+2 layout. spansHeld adds a margin for padding. When writeMemory is not enough for
-	// all streams, spans on flash become shorter, and then see awaitFlashMemory. Package streams has the rule for hard
-	// disks.
+	// writeMemory is for one span of each stream to flash, and for the pipeline that they share. When it is not enough,
+	// their spans are halved, and then see awaitFlashMemory. Package streams has the rule for hard disks.
 	writeMemory = 225 << 20
-	spansHeld   = 9 / 2.0
+	// pipelinePadding lets the pipeline hold spans that are padded to whole pages in each cell.
+	pipelinePadding = 8 << 20
 
 	// firstReservation is what a new stream to hard disks reserves at first. By the time that is full, the streams that
 	// started with it have joined the budget.
@@ -44,8 +44,7 @@ func (s *spanStream) chooseSpanSize(n int) {
 	switch {
 	case !s.hardDisks:
 		s.leaveBudget()
-		part := int(float64(writeMemory+s.w.c.extraMemory())/spansHeld) / all &^ (eggs.MaxStripes<<12 - 1)
-		s.limit = min(max(part, s.shortestSpan()), s.spanMax)
+		s.limit = s.flashSpan(all)
 		s.awaitFlashMemory(all)
 	case s.last != nil && s.last.size >= minWriteSpan:
 		s.reserveSpan(s.spanMax)
@@ -78,23 +77,46 @@ func (w *writer) FlashSpanBytes() int64 {
 	return shape.Cost(max(shape.Shortest, minWriteSpan))
 }
 
+// pipelineBytes returns the memory of the uploads that a single stream has in flight on a small machine.
+func (s *spanStream) pipelineBytes() int64 {
+	return machine.LeastUploads * s.shape().Cost(maxWriteSpan)
+}
+
+// flashSpan returns the size of a span to flash, when there are so many streams. It has few possible values, so that
+// streams can use each other's buffers.
+func (s *spanStream) flashSpan(all int) int {
+	shape, memory := s.shape(), writeMemory+s.w.c.extraMemory()-s.pipelineBytes()
+	size := shape.Longest
+	for size > shape.Shortest && int64(all)*shape.Cost(size) > memory {
+		size /= 2
+	}
+	return max(size, shape.Shortest)
+}
+
 // awaitFlashMemory waits for the stream's own uploads before it fills the next span, while all streams together have
 // more in flight than fits beside one span of each. So streams that cannot shorten their spans give up pipelining. An
 // eighth of the memory always fits, for a busy stream among idle ones. w.wmu is held.
 func (s *spanStream) awaitFlashMemory(all int) {
 	memory := writeMemory + s.w.c.extraMemory()
 	free, overdraft := memory-int64(all)*s.shape().Cost(s.limit), memory/streams.OverdraftDivisor
-	for _, u := range s.recent {
-		if s.w.c.flashUploads.Load() > max(free, overdraft) {
-			<-u.done
-		}
-	}
+	s.awaitOwnUploads(max(free, overdraft))
 	if free < overdraft { // as in trimIdleBuffers
 		erasure.TrimIdle(overdraft)
 	}
 }
 
-// reserveUpload counts the memory of an upload whose buffer has size bytes, until release. w.wmu is held.
+// awaitOwnUploads waits for the stream's uploads, while those of all streams to flash hold more than so many bytes.
+// w.wmu is held.
+func (s *spanStream) awaitOwnUploads(bytes int64) {
+	for _, u := range s.recent {
+		if s.w.c.flashUploads.Load() > bytes {
+			<-u.done
+		}
+	}
+}
+
+// reserveUpload counts the memory of an upload whose buffer has size bytes, until release. A stream to flash first waits
+// for its earlier uploads if the shared pipeline is full: more in flight would only take fresh memory. w.wmu is held.
 func (s *spanStream) reserveUpload(size int) (release func()) {
 	if s.share != nil {
 		return s.share.Send(size)
@@ -103,6 +125,7 @@ func (s *spanStream) reserveUpload(size int) (release func()) {
 		return nil
 	}
 	inFlight, cost := &s.w.c.flashUploads, s.shape().Cost(size)
+	s.awaitOwnUploads(s.pipelineBytes() + pipelinePadding + s.w.c.extraMemory() - cost)
 	inFlight.Add(cost)
 	return func() { inFlight.Add(-cost) }
 }

@@ -59,7 +59,7 @@ func TestConcurrentStreams(t *testing.T) {
 		slowLink    bool
 		want        []int64 // of the last file
 	}{
-		"flash":          {class: eggs.ClassFlash, memory: 1, want: []int64{12, 5}},
+		"flash":          {class: eggs.ClassFlash, memory: 1, want: []int64{16, 2}},
 		"more for flash": {class: eggs.ClassFlash, memory: 512 << 20, want: []int64{18}},
 		"enough memory":  {class: eggs.ClassHDD, memory: 192 << 20, want: []int64{18}},
 		"write-behind":   {class: eggs.ClassHDD, memory: 96 << 20, writeBehind: true, want: []int64{16, 2}},

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/machine"
 )
 
@@ -49,6 +50,10 @@ func bufferClass(n int) (class, capacity int) {
 // collection, which a stream of large spans brings about all the time.
 const largeBuffer = 1 << 20 // bytes; from here on
 
+// Idle buffers are halved down to leastHalf bytes, as spans are when more streams begin. Halves are never joined. A
+// smaller one might live long, and keep its whole allocation from the garbage collector.
+const leastHalf = 8 << 20
+
 var large = struct {
 	mu    sync.Mutex
 	idle  []*Buffer // by when they were used, the last one last
@@ -76,70 +81,80 @@ func takeLarge(capacity int) *Buffer {
 	return nil
 }
 
+// takeOrHalve returns an idle buffer, or a half or a quarter of one, or nil. The rest stays idle.
+func takeOrHalve(capacity int) *Buffer {
+	if b := takeLarge(capacity); b != nil || capacity < leastHalf || capacity > eggs.MaxSpan {
+		return b
+	}
+	whole := takeOrHalve(2 * capacity)
+	if whole == nil {
+		return nil
+	}
+	(&Buffer{Bytes: whole.Bytes[capacity : 2*capacity]}).keepLarge()
+	return &Buffer{Bytes: whole.Bytes[:capacity:capacity]}
+}
+
 func (b *Buffer) keepLarge() {
 	b.used = time.Now()
 	large.mu.Lock()
-	defer large.mu.Unlock()
 	large.idle = append(large.idle, b)
 	large.bytes += cap(b.Bytes)
-	drop := 0
-	for ; large.bytes > large.limit; drop++ {
-		large.bytes -= cap(large.idle[drop].Bytes)
-	}
-	large.idle = slices.Delete(large.idle, 0, drop)
+	limit := large.limit
+	large.mu.Unlock()
+	TrimIdle(int64(limit))
 }
 
-// TrimIdle frees the oldest large buffers, until at most so many bytes are idle. Their pages return to the kernel at
-// once, since the garbage collector may run only after others have been allocated.
+// TrimIdle frees the oldest large buffers, until at most so many bytes are idle.
 func TrimIdle(bytes int64) {
-	for b := takeExcess(bytes); b != nil; b = takeExcess(bytes) {
-		advise(b.Bytes[:cap(b.Bytes)], os.Getpagesize(), unix.MADV_DONTNEED)
+	freeOldest(func(*Buffer) bool { return int64(large.bytes) > bytes })
+}
+
+// freeOldest frees large buffers as long as the oldest one is unwanted, which is asked with large.mu held. Their pages
+// return to the kernel at once, since the garbage collector may run only after others have been allocated.
+func freeOldest(unwanted func(oldest *Buffer) bool) {
+	for {
+		large.mu.Lock()
+		if len(large.idle) == 0 || !unwanted(large.idle[0]) {
+			large.mu.Unlock()
+			return
+		}
+		b := large.idle[0]
+		large.idle = slices.Delete(large.idle, 0, 1)
+		large.bytes -= cap(b.Bytes)
+		large.mu.Unlock()
+		freePages(b.Bytes[:cap(b.Bytes)])
 	}
 }
 
-// takeExcess returns the oldest large buffer if more than so many bytes are idle, and otherwise nil.
-func takeExcess(bytes int64) *Buffer {
-	large.mu.Lock()
-	defer large.mu.Unlock()
-	if int64(large.bytes) <= max(bytes, 0) {
-		return nil
-	}
-	b := large.idle[0]
-	large.idle = slices.Delete(large.idle, 0, 1)
-	large.bytes -= cap(b.Bytes)
-	return b
+// inLargePages asks the kernel for huge pages behind memory that nobody has touched yet. Each page costs a fault, and a
+// lookup whenever the kernel copies from it to FUSE. A buffer may be smaller than a huge page, so the advice extends to
+// its neighbors. It changes no content.
+func inLargePages(b []byte) {
+	const page = 2 << 20
+	at := uintptr(unsafe.Pointer(unsafe.SliceData(b)))
+	from, to := at/page*page, (at+uintptr(len(b))+page-1)/page*page
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_HUGEPAGE) // a failure costs only time
 }
 
-// inLargePages asks the kernel for huge pages behind memory that nobody has touched yet. Each page costs a fault, and
-// some machines more time than the copy that follows.
-func inLargePages(b []byte) { advise(b, 2<<20, unix.MADV_HUGEPAGE) }
-
-// advise calls madvise(2) for the whole pages within b.
-func advise(b []byte, page, advice int) {
+// freePages returns the whole pages within b to the kernel.
+func freePages(b []byte) {
+	page := os.Getpagesize()
 	first := int(-uintptr(unsafe.Pointer(unsafe.SliceData(b))) % uintptr(page))
 	if whole := (len(b) - first) / page * page; whole > 0 {
-		_ = unix.Madvise(b[first:][:whole], advice) // a failure costs only time or memory
+		_ = unix.Madvise(b[first:][:whole], unix.MADV_DONTNEED) // a failure costs only memory
 	}
 }
 
-// FreeIdle leaves the large buffers to the garbage collector that nobody has used since that time.
+// FreeIdle frees the large buffers that nobody has used since that time.
 func FreeIdle(since time.Time) {
-	large.mu.Lock()
-	defer large.mu.Unlock()
-	large.idle = slices.DeleteFunc(large.idle, func(b *Buffer) bool {
-		old := b.used.Before(since)
-		if old {
-			large.bytes -= cap(b.Bytes)
-		}
-		return old
-	})
+	freeOldest(func(oldest *Buffer) bool { return oldest.used.Before(since) })
 }
 
 // NewBuffer returns a buffer of n bytes.
 func NewBuffer(n int) *Buffer {
 	class, capacity := bufferClass(n)
 	if capacity >= largeBuffer {
-		if b := takeLarge(capacity); b != nil {
+		if b := takeOrHalve(capacity); b != nil {
 			b.Bytes = b.Bytes[:n]
 			return b
 		}
