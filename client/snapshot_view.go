@@ -240,6 +240,14 @@ func (r snapshotReader) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
+func (r snapshotReader) View(p []byte, off int64) (*View, error) {
+	view, err := r.reader.View(p, off)
+	if err != nil {
+		err = r.v.explain(context.Background(), r.id, err)
+	}
+	return view, err
+}
+
 // Walk finds the inode of a path from the snapshot's root.
 func (v *snapshotView) Walk(ctx context.Context, path string) (Attr, error) {
 	return walk(ctx, v, v.snapshot.Root, path)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/versity/versitygw/backend"
@@ -81,16 +80,6 @@ func (g *Gateway) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.Get
 	return out, nil
 }
 
-// An object is sent in pieces of pieceSize bytes. The client library reads ahead in pieces of the same size and places,
-// and lends them without a copy.
-const (
-	pieceSize  = 1 << 20
-	smallPiece = 64 << 10 // bytes: what is shorter gets a buffer of its own
-)
-
-// pieces are buffers for what is nowhere else in memory.
-var pieces = sync.Pool{New: func() any { return new([pieceSize]byte) }}
-
 // content is the body of an answer.
 type content struct {
 	client.Reader
@@ -129,39 +118,17 @@ func (c *content) Read(p []byte) (int, error) {
 
 // WriteTo implements io.WriterTo: the server sends the body with it.
 func (c *content) WriteTo(w io.Writer) (sent int64, err error) {
-	var buf []byte
-	if left := c.to - c.from; left <= smallPiece {
-		buf = make([]byte, left)
-	} else {
-		piece := pieces.Get().(*[pieceSize]byte)
-		defer pieces.Put(piece)
-		buf = piece[:]
-	}
-	for c.from < c.to && err == nil {
-		var n int
-		n, err = c.send(w, buf[:min(int64(len(buf)), c.to-c.from, pieceSize-c.from%pieceSize)])
-		c.from, sent = c.from+int64(n), sent+int64(n)
-	}
-	return sent, err
-}
-
-// send writes the next len(buf) bytes.
-func (c *content) send(w io.Writer, buf []byte) (sent int, err error) {
-	view, err := c.Reader.(client.Viewer).View(buf, c.from) // the readers of a *client.Client are Viewers
-	if err != nil {
-		c.log.Warn("a download was cut off", "offset", c.from, "err", err) // the client sees only a closed connection
-		return 0, err
-	}
-	defer view.Release()
-	for _, b := range view.Slices {
-		n, err := w.Write(b)
-		sent += n
+	for piece, err := range client.Pieces(c.Reader, c.from, c.to) {
+		if err != nil {
+			c.log.Warn("a download was cut off", "offset", c.from, "err", err) // the client sees only a closed connection
+			return sent, err
+		}
+		n, err := w.Write(piece)
+		c.from += int64(n)
+		sent += int64(n)
 		if err != nil {
 			return sent, err
 		}
 	}
-	if sent == 0 {
-		err = io.ErrUnexpectedEOF
-	}
-	return sent, err
+	return sent, nil
 }
