@@ -89,3 +89,42 @@ func TestStreamsReadWholeBlocks(t *testing.T) {
 		})
 	}
 }
+
+// TestStreamsReadEachCellOnce: chunks of 1 MiB took two requests for most cells of other sizes. And with a node down, a
+// stream fetched a whole stripe for each missing cell, beside the cells that it could read.
+func TestStreamsReadEachCellOnce(t *testing.T) {
+	needs.Time(t)
+	const span, cells = 6400 << 10, 8 // of 800 KiB
+	want := content(2 * span)
+	for absent := range 3 {
+		bubble.Run(t, func(t *testing.T) {
+			w, c := newCluster(t, memcluster.Config{Network: inMemory(t), Class: eggs.ClassFlash})
+			must(t, c.SetPolicy(bg, eggs.Root, &wire.Policies{
+				Span: &wire.SpanPolicy{Classes: []*wire.SpanClass{{MaxSize: span, D: 4, P: 2}}},
+			}, 0))
+			id := put(t, c, eggs.Root, "f", want)
+			spans, _, err := c.BlockSpans(bg, id, 0)
+			must(t, err)
+			for _, b := range spans[0].Blocks[1:][:absent] {
+				w.SetDisk(bg, c, eggs.DiskID(b.Disk), "absent")
+			}
+			finishBackground()
+			r, err := c.Open(bg, id)
+			must(t, err)
+			defer r.Close()
+			r.(interface{ Expect(from, to int64) }).Expect(0, r.Size())
+			var got []byte
+			for piece, err := range client.Pieces(r, 0, r.Size()) {
+				must(t, err)
+				got = append(got, piece...)
+			}
+			if !bytes.Equal(got, want) {
+				t.Errorf("%d disks absent: other bytes", absent)
+			}
+			count := c.Counters()
+			if gets := totalGets(w); gets != 2*cells || count.BytesGot != 2*span || (count.Rebuilt > 0) != (absent > 0) {
+				t.Errorf("%d disks absent: %d gets, %+v", absent, gets, count)
+			}
+		})
+	}
+}

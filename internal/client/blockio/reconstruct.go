@@ -17,6 +17,15 @@ type reconstruction struct {
 	blocks [][]byte // by position; includes the wanted blocks
 	bufs   []*erasure.Buffer
 	stream bool // the rest of the wanted blocks will be reconstructed soon
+	// afterData says that SpanRead.dst has all its bytes, except for those of the wanted blocks.
+	afterData bool
+}
+
+// newBuffer returns n bytes that release frees.
+func (m *reconstruction) newBuffer(n uint32) []byte {
+	buf := erasure.NewBuffer(int(n))
+	m.bufs = append(m.bufs, buf)
+	return buf.Bytes
 }
 
 // release frees the buffers. The blocks must not be used afterwards.
@@ -40,10 +49,33 @@ func (sr *SpanRead) reconstruct(ctx context.Context, want []int, from, to uint32
 func (sr *SpanRead) compute(ctx context.Context, result *reconstruction, from, to uint32, order []int) error {
 	result.from, to = erasure.PageRange(from, to-from)
 	result.blocks = make([][]byte, len(sr.span.Certs))
-	if err := sr.collect(ctx, result, to, order); err != nil {
+	need, coded := int(sr.span.Layout.Parity.D), sr.span.Layout.Parity.D > 1
+	if result.afterData && coded {
+		need -= sr.reuseData(result, to)
+		order = slices.DeleteFunc(order, func(b int) bool { return result.blocks[b] != nil })
+	}
+	if err := sr.collect(ctx, result, to, need, order); err != nil {
 		return err
 	}
+	for _, b := range result.want {
+		if result.blocks[b] == nil && coded { // a mirror becomes an alias
+			result.blocks[b] = result.newBuffer(to - result.from)[:0]
+		}
+	}
 	return erasure.Rebuild(sr.span.Layout, result.blocks, result.want)
+}
+
+// reuseData enters the data blocks whose bytes [result.from, to) are in dst, and returns their number.
+func (sr *SpanRead) reuseData(result *reconstruction, to uint32) (found int) {
+	for b := range int(sr.span.Layout.Parity.D) {
+		if !slices.Contains(result.want, b) {
+			result.blocks[b] = sr.part(sr.dst, b, result.from, int(to-result.from))
+		}
+		if result.blocks[b] != nil {
+			found++
+		}
+	}
+	return found
 }
 
 // blockResult is the result of reading one block.
@@ -53,22 +85,21 @@ type blockResult struct {
 	err   error
 }
 
-// collect reads [result.from, to) of D blocks. When a read fails or is slow, it starts the next one. It returns when
-// all reads have ended.
-func (sr *SpanRead) collect(ctx context.Context, result *reconstruction, to uint32, order []int) (err error) {
+// collect reads [result.from, to) of need blocks. When a read fails or is slow, it starts the next one. It returns
+// when all reads have ended.
+func (sr *SpanRead) collect(ctx context.Context, result *reconstruction, to uint32, need int, order []int) error {
 	get, stop := context.WithCancelCause(ctx)
 	results := make(chan blockResult, len(order))
 	var asked []int // reads in progress
 	ask := func(stream bool) {
 		b := order[0]
 		order, asked = order[1:], append(asked, b)
-		buf := erasure.NewBuffer(int(to - result.from))
-		result.bufs = append(result.bufs, buf)
-		t := intoBuffer(buf.Bytes, result.from)
+		buf := result.newBuffer(to - result.from)
+		t := intoBuffer(buf, result.from)
 		t.stream = stream
 		go func() {
 			err := sr.fetch(get, piece{b, result.from, to}, t)
-			results <- blockResult{b, buf.Bytes, err}
+			results <- blockResult{b, buf, err}
 		}()
 	}
 	defer func() {
@@ -81,7 +112,7 @@ func (sr *SpanRead) collect(ctx context.Context, result *reconstruction, to uint
 	w := &timerEntry{due: func() { late <- struct{}{} }}
 	sr.c.timer.add(w, sr.span.Certs[0].Block>>8, started.Add(times.minDelay()))
 	defer w.remove()
-	for need := int(sr.span.Layout.Parity.D); need > 0; {
+	for need > 0 {
 		for len(asked) < need && len(order) > 0 {
 			ask(result.stream)
 		}

@@ -2,6 +2,7 @@ package blockio
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"eggsfs/eggs"
@@ -40,6 +41,14 @@ func (c *Client) Spinning(s *Span) bool {
 		}
 	}
 	return false
+}
+
+// Degraded reports whether one of a span's data blocks is on a disk that is unreachable or avoided.
+func (c *Client) Degraded(s *Span) bool {
+	cluster := c.rpc.Map()
+	return slices.ContainsFunc(s.Certs[:s.Layout.Parity.D], func(cert *wire.Certificate) bool {
+		return !cluster.Reachable(diskOf(cert)) || c.avoid.unreadable(diskOf(cert))
+	})
 }
 
 // ParseSpan validates and converts a span from a shard's reply. The span uses the first n of certs.

@@ -328,19 +328,23 @@ func (sr *SpanRead) fetch(ctx context.Context, q piece, t target) error {
 
 // dest returns the part of dst for n bytes of a data block, or nil if it is not contiguous.
 func (sr *SpanRead) dest(block int, at uint32, n int) []byte {
+	if sr.padded {
+		return sr.part(sr.dst[:cap(sr.dst)], block, at, n)
+	}
+	return sr.part(sr.dst, block, at, n)
+}
+
+// part is dest for a slice that begins where dst does.
+func (sr *SpanRead) part(dst []byte, block int, at uint32, n int) []byte {
 	l := sr.span.Layout
 	if l.Parity.D == 1 {
 		block = 0
 	}
 	from := l.SpanOffset(block, at) - sr.off
-	room := len(sr.dst)
-	if sr.padded {
-		room = cap(sr.dst)
-	}
-	if l.Parity.D > 1 && at%l.CellSize+uint32(n) > l.CellSize || from < 0 || from+int64(n) > int64(room) {
+	if l.Parity.D > 1 && at%l.CellSize+uint32(n) > l.CellSize || from < 0 || from+int64(n) > int64(len(dst)) {
 		return nil
 	}
-	return sr.dst[from : from+int64(n)]
+	return dst[from : from+int64(n)]
 }
 
 // scatter copies bytes of a data block to their positions in dst. Different blocks never overlap there, so it needs no
@@ -377,7 +381,7 @@ func (sr *SpanRead) reconstructMissing(ctx context.Context, missing []piece) err
 	good, others := sr.order(want)
 	// The stream's next read goes to a busy disk again, but around a failed one.
 	lasting := slices.ContainsFunc(want, func(b int) bool { return !IsBusy(sr.bad[b]) })
-	result := &reconstruction{want: want, stream: sr.stream && lasting}
+	result := &reconstruction{want: want, stream: sr.stream && lasting, afterData: true}
 	err := sr.compute(ctx, result, from, to, append(good, others...))
 	defer result.release()
 	if err == nil {

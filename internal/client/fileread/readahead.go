@@ -199,7 +199,7 @@ func (a *readAhead) prefetch(r *run, horizon int64) {
 		}
 		c, later := a.newBatch(r, end)
 		if c == nil && !later {
-			c = a.newChunk(r.fetched, min(end, horizon, (r.fetched/chunkSize+1)*chunkSize), 0)
+			c = a.newChunk(r.fetched, min(end, a.chunkEnd(r, horizon)), 0)
 		}
 		if c == nil {
 			return
@@ -208,6 +208,23 @@ func (a *readAhead) prefetch(r *run, horizon int64) {
 		c.stream = a.readsOn(r)
 		a.startFill(c)
 	}
+}
+
+// chunkEnd returns where a run's next chunk ends. A stream's chunks are whole cells, even beyond the horizon. Cells are
+// rarely a power of two, and each would otherwise take a request for each chunk that it overlaps. While a data block is
+// unavailable, they are whole stripes, so that no cell is fetched twice. mu is held.
+func (a *readAhead) chunkEnd(r *run, horizon int64) int64 {
+	s := a.r.cachedSpan(r.fetched)
+	isStriped := s != nil && s.Size > chunkSize && s.Layout.Parity.D > 1 && s.Layout.CellSize <= chunkSize
+	if !isStriped || r.window() < slowWindow {
+		return min(horizon, (r.fetched/chunkSize+1)*chunkSize)
+	}
+	unit := int64(s.Layout.CellSize)
+	if stripe := s.Layout.StripeSize(); stripe <= r.window() && a.r.c.blocks.Degraded(s) {
+		unit = stripe
+	}
+	units := (r.fetched-s.Offset)/unit + max(chunkSize/unit, 1)
+	return min(s.Offset+units*unit, s.End())
 }
 
 // nextRange reports whether the bytes after a run's read-ahead have to be fetched, and up to which offset that stays
