@@ -1,9 +1,6 @@
 package gateway
 
-import (
-	"hash"
-	"io"
-)
+import "hash"
 
 // minAsyncSize is how many bytes are worth a goroutine: MD5 takes some 30 µs for them.
 const minAsyncSize = 16 << 10
@@ -12,7 +9,6 @@ const minAsyncSize = 16 << 10
 // large object.
 type asyncHash struct {
 	hash.Hash
-	to   io.Writer // the hash, and what else sees the bytes
 	buf  []byte
 	busy chan struct{} // nil: nothing is being calculated
 }
@@ -21,14 +17,14 @@ type asyncHash struct {
 func (a *asyncHash) Write(p []byte) (int, error) {
 	a.wait()
 	if len(p) < minAsyncSize {
-		return a.to.Write(p)
+		return a.Hash.Write(p)
 	}
 	a.buf = append(a.buf[:0], p...)
 	busy := make(chan struct{})
 	a.busy = busy
 	go func() {
 		defer close(busy)
-		_, _ = a.to.Write(a.buf) // hashes take everything
+		_, _ = a.Hash.Write(a.buf) // hashes take everything
 	}()
 	return len(p), nil
 }

@@ -70,29 +70,25 @@ func hashType(a types.ChecksumAlgorithm) utils.HashType {
 // summed reads a body and knows its checksums at the end.
 type summed struct {
 	io.Reader
-	md5 *asyncHash
+	md5 func() []byte
 	by  map[types.ChecksumAlgorithm]func() string
 }
 
 // newSummed reads body, which fails at its end unless it has the given checksum. kept is another one to calculate.
 func newSummed(body io.Reader, given checksum, kept types.ChecksumAlgorithm) (*summed, error) {
-	sum := md5.New()
-	s := &summed{md5: &asyncHash{Hash: sum, to: sum}, by: make(map[types.ChecksumAlgorithm]func() string)}
+	s := &summed{by: make(map[types.ChecksumAlgorithm]func() string)}
 	if t, ok := body.(middlewares.ChecksumReader); ok && t.Algorithm() != "" { // of a trailer, which it checks itself
 		s.by[types.ChecksumAlgorithm(strings.ToUpper(t.Algorithm()))] = t.Checksum
 	}
-	s.Reader = io.TeeReader(body, s.md5)
+	s.Reader, s.md5 = withMD5(body)
 	for _, a := range []types.ChecksumAlgorithm{given.Algorithm, kept} {
 		if a == "" || s.by[a] != nil {
 			continue
 		}
 		if a == types.ChecksumAlgorithmCrc64nvme && (a != given.Algorithm || given.Value == "") {
 			crc := crc64nvme.New() // ten times as fast as that of a HashReader
-			s.md5.to = io.MultiWriter(sum, crc)
-			s.by[a] = func() string {
-				s.md5.wait()
-				return base64.StdEncoding.EncodeToString(crc.Sum(nil))
-			}
+			s.Reader = io.TeeReader(s.Reader, crc)
+			s.by[a] = func() string { return base64.StdEncoding.EncodeToString(crc.Sum(nil)) }
 			continue
 		}
 		want := ""
@@ -106,4 +102,17 @@ func newSummed(body io.Reader, given checksum, kept types.ChecksumAlgorithm) (*s
 		s.by[a], s.Reader = h.Sum, h
 	}
 	return s, nil
+}
+
+// withMD5 returns a reader of body, and a function for the MD5 of what that has read. A body that verifies Content-MD5
+// already calculates it.
+func withMD5(body io.Reader) (io.Reader, func() []byte) {
+	if verifier, ok := body.(*utils.HashReader); ok && verifier.Type() == utils.HashTypeContentMD5 {
+		return body, func() []byte {
+			sum, _ := base64.StdEncoding.DecodeString(verifier.Sum()) // which has encoded it
+			return sum
+		}
+	}
+	h := &asyncHash{Hash: md5.New()}
+	return io.TeeReader(body, h), func() []byte { return h.Sum(nil) }
 }

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"crypto/md5"
 	"errors"
 	"fmt"
 	"io"
@@ -475,5 +476,25 @@ func TestCopyOfCompositeChecksum(t *testing.T) {
 	require.NoError(t, err)
 	if got := out.CopyObjectResult; got.ChecksumType != "FULL_OBJECT" || value(got.ChecksumCRC32) != "PJGRYQ==" {
 		t.Errorf("the checksum is %s %s", got.ChecksumType, value(got.ChecksumCRC32))
+	}
+}
+
+// TestContentMD5IsTheETag: the AWS command sends Content-MD5, and a second MD5 of its bodies took a quarter of the
+// gateway's CPU time.
+func TestContentMD5IsTheETag(t *testing.T) {
+	s := newStore(t)
+	for _, size := range []int{100, heldBody + 100} {
+		whole := contentsOf(t, size)
+		in, sum := putting("key", whole), md5.Sum([]byte(whole))
+		verifier, err := utils.NewHashReader(in.Body, utils.Base64SumString(sum[:]), utils.HashTypeContentMD5)
+		require.NoError(t, err)
+		if r, _ := withMD5(verifier); r != io.Reader(verifier) {
+			t.Error("the MD5 is calculated twice")
+		}
+		in.Body = verifier
+		if out, err := s.PutObject(s.ctx, in); err != nil || out.ETag != fmt.Sprintf(`"%x"`, sum) {
+			t.Errorf("%d bytes have the ETag %s, %v; want %x", size, out.ETag, err, sum)
+		}
+		s.holds("key", whole)
 	}
 }
