@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -10,6 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/internal/display"
 )
 
@@ -167,6 +170,24 @@ func (t *treeCopy) move(ctx context.Context, to io.Writer, from io.Reader) error
 	defer t.buffers.Put(buf)
 	_, err := io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{counted{ctx, from, t.Progress}}, buf[:])
 	return err
+}
+
+// moveRange is move for n bytes from off on. Those of the cluster need no buffer.
+func (t *treeCopy) moveRange(ctx context.Context, to io.Writer, from content, off, n int64) error {
+	stored, ok := from.(clusterContent)
+	if !ok {
+		return t.move(ctx, to, io.NewSectionReader(from, off, n))
+	}
+	for piece, err := range client.Pieces(stored.r, off, off+n) {
+		if err := cmp.Or(ctx.Err(), fspath.ErrorAt(stored.n.a.path, err)); err != nil {
+			return err
+		}
+		t.Progress.Add(0, int64(len(piece)))
+		if _, err := to.Write(piece); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // counted counts what is read, and stops when its context ends.
