@@ -31,7 +31,6 @@ type openFile struct {
 var (
 	_ io.ReaderAt   = (*openFile)(nil)
 	_ io.ReadSeeker = (*openFile)(nil)
-	_ io.WriterTo   = (*openFile)(nil)
 )
 
 func newFile(f *FS, name string, a client.Attr, r client.Reader) *openFile {
@@ -75,44 +74,13 @@ func (o *openFile) ReadAt(p []byte, off int64) (n int, err error) {
 			break
 		}
 	}
-	if err == nil || err == io.EOF {
+	switch {
+	case err == nil || err == io.EOF:
 		return n, err
+	case o.closed.Load(): // which ended the read
+		return n, o.errClosed("read")
 	}
-	return n, o.readError(err)
-}
-
-// WriteTo is what io.Copy calls. It passes w the rest of the file in the buffers into which that was received.
-func (o *openFile) WriteTo(w io.Writer) (written int64, err error) {
-	if o.closed.Load() {
-		return 0, o.errClosed("read")
-	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if r, ok := o.r.(interface{ Expect(from, to int64) }); ok {
-		r.Expect(o.off, o.r.Size())
-	}
-	for piece, err := range client.Pieces(o.r, o.off, o.r.Size()) {
-		if err != nil {
-			return written, o.readError(err)
-		}
-		n, err := w.Write(piece)
-		o.off += int64(n)
-		written += int64(n)
-		if err == nil && n < len(piece) {
-			err = io.ErrShortWrite
-		}
-		if err != nil {
-			return written, err
-		}
-	}
-	return written, nil
-}
-
-func (o *openFile) readError(err error) error {
-	if o.closed.Load() { // which ended the read
-		return o.errClosed("read")
-	}
-	return o.f.fail("read", o.path, err)
+	return n, o.f.fail("read", o.path, err)
 }
 
 func (o *openFile) Seek(offset int64, whence int) (int64, error) {

@@ -97,7 +97,8 @@ func TestSnapshotRemovedWhileEpochStays(t *testing.T) {
 		_, stat := view.Stat(bg, f)
 		_, open := view.Open(bg, f)
 		_, read := r.ReadAt(make([]byte, 10), 0)
-		for i, err := range []error{lookup, list, stat, open, read} {
+		_, viewed := r.(client.Viewer).View(make([]byte, 10), 0)
+		for i, err := range []error{lookup, list, stat, open, read, viewed} {
 			if eggs.KindOf(err) != eggs.Stale || !errors.Is(err, client.ErrSnapshotRemoved) {
 				t.Errorf("call %d: %v", i, err)
 			}

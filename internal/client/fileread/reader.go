@@ -120,13 +120,11 @@ func (r *Reader) limit(ctx context.Context) (context.Context, context.CancelFunc
 }
 
 // Expect announces that only the bytes in [from, to) will be read, in order. Read-ahead starts at once, and nothing
-// beyond them is fetched. Call it before the first read, unless to is the end of the file.
+// beyond them is fetched. Call it before the first read.
 func (r *Reader) Expect(from, to int64) {
-	if to < r.size {
-		r.ahead.mu.Lock() // a prefetched file is being read already
-		r.size = to
-		r.ahead.mu.Unlock()
-	}
+	r.ahead.mu.Lock() // a prefetched file is being read already
+	r.size = min(r.size, to)
+	r.ahead.mu.Unlock()
 	if r.size-from > chunkSize {
 		r.ahead.expect(from)
 	}
