@@ -126,18 +126,18 @@ func freeOldest(unwanted func(oldest *Buffer) bool) {
 	}
 }
 
-// inLargePages asks the kernel for huge pages behind memory that nobody has touched yet. Each page costs a fault, and a
-// lookup whenever the kernel copies from it to FUSE. A buffer may be smaller than a huge page, so the advice extends to
-// its neighbors. It changes no content.
-func inLargePages(b []byte) {
+// adviseHugePages calls madvise(2) for all huge pages that b touches, with advice that changes no content. A buffer may
+// be smaller than such a page. Each small page costs a fault, and a lookup whenever the kernel copies from it to FUSE.
+func adviseHugePages(b []byte, advice uintptr) {
 	const page = 2 << 20
 	at := uintptr(unsafe.Pointer(unsafe.SliceData(b)))
 	from, to := at/page*page, (at+uintptr(len(b))+page-1)/page*page
-	_, _, _ = unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_HUGEPAGE) // a failure costs only time
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, from, to-from, advice) // a failure costs only time
 }
 
 // freePages returns the whole pages within b to the kernel.
 func freePages(b []byte) {
+	adviseHugePages(b, unix.MADV_NOHUGEPAGE) // otherwise khugepaged refills them around any object that is alive
 	page := os.Getpagesize()
 	first := int(-uintptr(unsafe.Pointer(unsafe.SliceData(b))) % uintptr(page))
 	if whole := (len(b) - first) / page * page; whole > 0 {
@@ -159,7 +159,7 @@ func NewBuffer(n int) *Buffer {
 			return b
 		}
 		b := make([]byte, n, capacity)
-		inLargePages(b[:capacity])
+		adviseHugePages(b[:capacity], unix.MADV_HUGEPAGE)
 		return &Buffer{Bytes: b}
 	}
 	if b, ok := pools[class].Get().(*Buffer); ok {

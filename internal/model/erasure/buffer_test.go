@@ -2,11 +2,16 @@ package erasure
 
 import (
 	"bytes"
+	"fmt"
+	"os"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
+	"unsafe"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -81,4 +86,29 @@ func TestBuffersDoNotOverlap(t *testing.T) {
 		})
 	}
 	wg.Wait()
+}
+
+// TestFreedBufferLosesItsHugePages: the advice outlived the buffer, so the kernel refilled the memory of a process at
+// rest.
+func TestFreedBufferLosesItsHugePages(t *testing.T) {
+	TrimIdle(0)
+	b := NewBuffer(largeBuffer)
+	at := uintptr(unsafe.Pointer(&b.Bytes[0]))
+	b.Release()
+	TrimIdle(0)
+	maps, err := os.ReadFile("/proc/self/smaps")
+	require.NoError(t, err)
+	var from, to uintptr
+	for line := range strings.Lines(string(maps)) {
+		if first, _, _ := strings.Cut(line, " "); !strings.HasSuffix(first, ":") {
+			_, err := fmt.Sscanf(first, "%x-%x", &from, &to)
+			require.NoError(t, err)
+		} else if first == "VmFlags:" && from <= at && at < to {
+			if slices.Contains(strings.Fields(line), "hg") {
+				t.Errorf("its mapping has the %s", line)
+			}
+			return
+		}
+	}
+	t.Error("it is in no mapping")
 }
