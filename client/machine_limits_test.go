@@ -135,6 +135,7 @@ func TestWritersShareOnePipeline(t *testing.T) {
 	}{
 		"one writer":       {1, 1, eggs.Parity{D: 4, P: 2}, 96},
 		"padded spans":     {1, 1, eggs.Parity{D: 5, P: 1}, 77},
+		"much parity":      {1, 1, eggs.Parity{D: 2, P: 4}, 192},
 		"four writers":     {4, 4, eggs.Parity{D: 4, P: 2}, 96},
 		"one of four busy": {4, 1, eggs.Parity{D: 4, P: 2}, 48},
 	} {

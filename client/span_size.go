@@ -78,19 +78,18 @@ func (w *writer) FlashSpanBytes() int64 {
 }
 
 // pipelineBytes returns the memory of the uploads that a single stream has in flight on a small machine.
-func (s *spanStream) pipelineBytes() int64 {
-	return machine.LeastUploads * s.shape().Cost(maxWriteSpan)
-}
+func pipelineBytes(shape streams.Shape) int64 { return machine.LeastUploads * shape.Cost(maxWriteSpan) }
 
 // flashSpan returns the size of a span to flash, when there are so many streams. It has few possible values, so that
 // streams can use each other's buffers.
 func (s *spanStream) flashSpan(all int) int {
-	shape, memory := s.shape(), writeMemory+s.w.c.extraMemory()-s.pipelineBytes()
-	size := shape.Longest
-	for size > shape.Shortest && int64(all)*shape.Cost(size) > memory {
+	usual := streams.Shape{Parity: eggs.Parity{D: 4, P: 2}} // more parity takes more memory, and shortens no span
+	memory := writeMemory + s.w.c.extraMemory() - pipelineBytes(usual)
+	size, shortest := s.spanMax, s.shortestSpan()
+	for size > shortest && int64(all)*usual.Cost(size) > memory {
 		size /= 2
 	}
-	return max(size, shape.Shortest)
+	return max(size, shortest)
 }
 
 // awaitFlashMemory waits for the stream's own uploads before it fills the next span, while all streams together have
@@ -125,7 +124,7 @@ func (s *spanStream) reserveUpload(size int) (release func()) {
 		return nil
 	}
 	inFlight, cost := &s.w.c.flashUploads, s.shape().Cost(size)
-	s.awaitOwnUploads(s.pipelineBytes() + pipelinePadding + s.w.c.extraMemory() - cost)
+	s.awaitOwnUploads(pipelineBytes(s.shape()) + pipelinePadding + s.w.c.extraMemory() - cost)
 	inFlight.Add(cost)
 	return func() { inFlight.Add(-cost) }
 }

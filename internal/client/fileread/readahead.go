@@ -220,7 +220,8 @@ func (a *readAhead) chunkEnd(r *run, horizon int64) int64 {
 		return min(horizon, (r.fetched/chunkSize+1)*chunkSize)
 	}
 	unit := int64(s.Layout.CellSize)
-	if stripe := s.Layout.StripeSize(); stripe <= r.window() && a.r.c.blocks.Degraded(s) {
+	blocks, stripe := a.r.c.blocks, s.Layout.StripeSize()
+	if stripe <= r.window() && blocks.Degraded(s) && !blocks.Spinning(s) { // hard disks get batches instead
 		unit = stripe
 	}
 	units := (r.fetched-s.Offset)/unit + max(chunkSize/unit, 1)
