@@ -11,9 +11,10 @@
 // of up to 256 KiB are fetched whole, and so are those of up to 4 MiB while such files are being read to their ends
 // (readahead.go). While larger files are, each starts with 8 MiB of read-ahead.
 //
-// Read-ahead fetches chunks of up to 1 MiB (chunk.go). From disks of class hdd, a stream gets the rest of each span, up
-// to 32 MiB, with one request for each block (batch.go). A chunk is kept until its run has passed it or has ended. A
-// reader that waits for a transfer is never idle, and only the transfer has a deadline.
+// Read-ahead fetches chunks of up to 1 MiB (chunk.go). A stream's chunks are whole cells, or whole stripes while a data
+// block is unavailable. From disks of class hdd, a stream gets the rest of each span, up to 32 MiB, with one request
+// for each block (batch.go). A chunk is kept until its run has passed it or has ended. A reader that waits for a
+// transfer is never idle, and only the transfer has a deadline.
 //
 // All readers share a budget of 96 MiB, which is divided among their users (budget.go). It holds two batches; further
 // streams get single chunks. A stream's requests also ask hard disks to read the rest of each block ahead, in their
