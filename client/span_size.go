@@ -114,8 +114,8 @@ func (s *spanStream) awaitOwnUploads(bytes int64) {
 	}
 }
 
-// reserveUpload counts the memory of an upload whose buffer has size bytes, until release. A stream to flash first waits
-// for its earlier uploads if the shared pipeline is full: more in flight would only take fresh memory. w.wmu is held.
+// reserveUpload counts the memory of an upload whose buffer has size bytes, until release. A stream to flash first
+// waits for its earlier uploads if the shared pipeline is full: more would only take fresh memory. w.wmu is held.
 func (s *spanStream) reserveUpload(size int) (release func()) {
 	if s.share != nil {
 		return s.share.Send(size)

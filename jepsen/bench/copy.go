@@ -27,8 +27,8 @@ func localEnd(dir string) copyEnd {
 	}
 }
 
-// copyFiles is the program of the part interfaces that uses a mount or the Go package. It copies a directory's files one
-// after the other, between a local directory and the root of the file system.
+// copyFiles is the program of the part interfaces that uses a mount or the Go package. It copies a directory's files
+// one after the other, between a local directory and the root of the file system.
 func copyFiles(args []string) error {
 	f := flag.NewFlagSet("copy", flag.ContinueOnError)
 	mount := f.String("mount", "", "the mount point; without one, the Go package is used")

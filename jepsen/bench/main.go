@@ -51,8 +51,8 @@ The parts from mount to cache need root: servers and clients are on different ho
 dataset, mounts work in a changeable home with a quota. A round trip takes about 0.4 ms from mount to listing, and
 5 ms in walks.
 
-weed, juicefs, redis-server, minio, versitygw, aws, ceph, ceph-mon, ceph-osd, ceph-mds and ceph-fuse are taken from PATH,
-or from variables such as BENCH_WEED and BENCH_REDIS_SERVER. If one is missing, its row says so.
+weed, juicefs, redis-server, minio, versitygw, aws, ceph, ceph-mon, ceph-osd, ceph-mds and ceph-fuse are taken from
+PATH, or from variables such as BENCH_WEED and BENCH_REDIS_SERVER. If one is missing, its row says so.
 
 Exit codes: 0 measured (targets may be missed), 1 could not run, or interrupted, 2 usage.
 `
@@ -189,7 +189,8 @@ func (e *env) choose(parts, systems string, peers bool) error {
 	e.systems = []string{"library", "mount", "behind", "direct", "stale", "loopback", "plain"}
 	if peers {
 		e.parts = []string{"mount", "shared", "list", "jobs", "listing", "dataset", "large", "writers"}
-		e.systems = append([]string{"mount", "behind", "direct", "stale", "loopback", "notls", "juicetls"}, peerSystems...)
+		e.systems = []string{"mount", "behind", "direct", "stale", "loopback", "notls", "juicetls"}
+		e.systems = append(e.systems, peerSystems...)
 	}
 	if parts != "" {
 		e.parts = strings.Split(parts, ",")

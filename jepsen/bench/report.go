@@ -35,8 +35,8 @@ type Row struct {
 }
 
 // Target is what a row's value must be: below or above a limit in the row's unit. Or below or above Limit and Times
-// the value of another row, Of. With Or there are several such rows, of which the lowest counts, or the highest. One that
-// is not there or has failed does not count. With Baseline, the other row is the same row of the baseline.
+// the value of another row, Of. With Or there are several such rows, of which the lowest counts, or the highest. One
+// that is not there or has failed does not count. With Baseline, the other row is the same row of the baseline.
 type Target struct {
 	Key    string
 	Op     string // "<", "≤" or "≥"

@@ -145,7 +145,8 @@ func streamTargets() (all []Target) {
 			best("notls", row+":cpu", "≤", 1/x.cpu)
 			best("mount", row, "≥", 1)
 			all = append(all, Target{
-				Key: "mount." + row + ":cpu", Op: "≤", Times: 1, Of: "juicetls." + row + ":cpu", Label: "JuiceFS with TLS",
+				Key: "mount." + row + ":cpu", Op: "≤", Times: 1, Of: "juicetls." + row + ":cpu",
+				Label: "JuiceFS with TLS",
 			})
 		}
 	}

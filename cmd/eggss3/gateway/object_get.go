@@ -120,7 +120,8 @@ func (c *content) Read(p []byte) (int, error) {
 func (c *content) WriteTo(w io.Writer) (sent int64, err error) {
 	for piece, err := range client.Pieces(c.Reader, c.from, c.to) {
 		if err != nil {
-			c.log.Warn("a download was cut off", "offset", c.from, "err", err) // the client sees only a closed connection
+			// The client sees only a closed connection.
+			c.log.Warn("a download was cut off", "offset", c.from, "err", err)
 			return sent, err
 		}
 		n, err := w.Write(piece)
