@@ -9,7 +9,7 @@ for module; do
   direct=$("$go" list -C "$module" -m -e -f '{{if not (or .Main .Indirect .Replace)}}{{.Path}}{{end}}' all)
   "$go" list -C "$module" -m -u -f '{{with .Update}}  {{.Path}} {{$.Version}} -> {{.Version}}{{end}}' $direct
 done
-GOBIN=$work "$go" install golang.org/x/vuln/cmd/govulncheck@v1.10.0
+GOBIN=$work "$go" install golang.org/x/vuln/cmd/govulncheck@v1.11.0
 for module; do
   code=0
   "$work/govulncheck" -C "$module" ${VULNDB:+-db "$VULNDB"} ./... || code=$?

@@ -1,7 +1,7 @@
 // The sidecars of the CSI driver and the snapshot controller, for make kubernetes-test.
 module eggsfs/tools/sidecars
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	github.com/kubernetes-csi/external-provisioner/v6/cmd/csi-provisioner

@@ -9,7 +9,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/google/uuid"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 
@@ -117,7 +116,7 @@ func uploadsAfter(all []*upload, key, id string) ([]*upload, error) {
 		}
 		return nil, bad
 	}
-	if v, err := uuid.Parse(id); err != nil || v.Version() != uploadVersion {
+	if !isUploadID(id) {
 		return nil, bad
 	}
 	for next > 0 && all[next-1].key == key && all[next-1].id > id {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/internal/testing/require"
@@ -15,9 +15,7 @@ import (
 func TestUploadPages(t *testing.T) {
 	var all []*upload
 	for _, key := range []string{"a", "a", "a", "b/1", "b/1", "b/2", "b/c/3", "b0", "c"} {
-		id, err := uuid.NewV7()
-		require.NoError(t, err)
-		all = append(all, &upload{key: key, id: id.String()})
+		all = append(all, &upload{key: key, id: uuid.NewV7().String()})
 	}
 	for _, c := range []struct {
 		prefix, delimiter string
@@ -74,7 +72,7 @@ func TestUploadMarker(t *testing.T) {
 		{"a", "2", 1},
 		{"a", "3", -1},
 		{"a", "nonsense", -1},
-		{"a", uuid.NewString(), -1},
+		{"a", uuid.NewV4().String(), -1},
 		{"z", "", 0},
 	} {
 		got, err := uploadsAfter(all, c.key, c.id)
