@@ -10,6 +10,7 @@ import (
 	"github.com/gofiber/fiber/v3"
 	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/auth"
+	"github.com/versity/versitygw/metrics"
 	"github.com/versity/versitygw/s3api"
 	"github.com/versity/versitygw/s3api/controllers"
 	"github.com/versity/versitygw/s3api/middlewares"
@@ -46,20 +47,22 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 	for _, h := range []fiber.Handler{
 		a.applyCORS, m.admit(s.maxRequests), singleRequestID, identify(s.domain), nameActor, m.count, limitText,
 		controllers.WrapMiddleware(a.upgradeSignature, nil, nil),
-		refuseUnsupported(s.domain, s.region), keepOmitted, quietDeletes, applyAmendment, nameBadPeriod, keepPayload,
-		normalizeTrailer, middlewares.SetDefaultValues(a.root, s.region),
+		refuseUnsupported(s.domain, s.region), rewindText, keepOmitted, applyAmendment, nameBadPeriod, keepPayload,
+		normalizeTrailer, middlewares.SetDefaultValues(a.root, s.region, false),
 		controllers.WrapMiddleware(a.authorizeAnonymousVersion, nil, nil), a.route,
 	} {
 		// "/" would not match a path that consists of slashes, which fiber trims to an empty one.
 		options = append(options, s3api.WithMiddleware("/*", h))
 	}
 	utils.SetBucketNameValidationStrict(true)
-	server, err := s3api.New(emptyPrefixes{b}, a.root, s.region, accounts, nil, nil, nil, nil, options...)
+	decider := aclsAsPolicies{emptyPrefixes{b}}
+	server, err := s3api.New(decider, a.root, s.region, accounts, nil, nil, nil, nil, options...)
 	if err != nil {
 		return nil, fmt.Errorf("set up the S3 API: %w", err)
 	}
 	a.controller = &server.Router.Ctrl
-	a.aclController = controllers.New(b, grantees{accounts}, nil, nil, nil, false, false, s.domain, maxParts)
+	a.aclController = controllers.New(
+		decider, grantees{accounts}, nil, nil, nil, false, false, s.domain, maxParts, auth.ListBucketsScopeOwned)
 	// versitygw has no option for timeouts or listeners, and does not export its application.
 	field := reflect.ValueOf(server).Elem().FieldByName("app")
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*fiber.App]() {
@@ -84,6 +87,8 @@ func (a *api) route(ctx fiber.Ctx) error {
 		return a.routeObject(ctx, a.copy)
 	case o.selector == "retention" && o.method == fiber.MethodPut:
 		return a.routeObject(ctx, a.putRetention)
+	case o.name == "CompleteMultipartUpload" && hasConditions(ctx):
+		return a.routeObject(ctx, a.completeIf)
 	case o.of != oneBucket:
 	case o.name == "PostObject" && ctx.Get(copySourceHeader) == "":
 		return a.postObject(a.routed(ctx))
@@ -115,7 +120,8 @@ func (a *api) routed(ctx fiber.Ctx) *routedRequest {
 func (a *api) routeObject(ctx fiber.Ctx, serve func(*routedRequest) error) error {
 	bucket, key := bucketAndKey(ctx, a.domain)
 	if err := middlewares.DecodeURL(ctx); err != nil {
-		return fmt.Errorf("decode the path of the request: %w", err)
+		return controllers.ProcessHandlers(
+			a.controller.HandleErrorRoute(err), metrics.ActionUndetected, &controllers.Services{})(ctx)
 	}
 	return serve(&routedRequest{ctx, bucket, key, ctx.Request()})
 }

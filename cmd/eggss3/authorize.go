@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -30,31 +31,54 @@ func onlyKey(ctx context.Context, bucket string) string {
 	return c.key
 }
 
-// authorizeAction implements gateway.Gateway.Authorize. versitygw checks one fixed action for an anonymous request,
-// takes an ACL's WRITE for control of object locks, and checks a bypass only if it has seen a lock.
+// authorizeAction implements gateway.Gateway.Authorize. versitygw checks too few actions for an anonymous request,
+// cannot tell a version from a delete marker, and checks a bypass only if it has seen a lock.
 func (a *api) authorizeAction(ctx context.Context, bucket, key string, action auth.Action) error {
 	c := ctx.Value(callerKey{}).(*caller)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if utils.ContextKeyPublicBucket.IsSet(c) {
-		return auth.VerifyPublicAccess(c, a.backend, action, auth.PermissionWriteAcp, bucket, key)
+		return a.authorizePublic(c, action, auth.PermissionWriteAcp, bucket, key)
 	}
 	return a.authorize(&routedRequest{c.Ctx, bucket, key, c.Request()}, action, auth.PermissionWriteAcp)
 }
 
 // authorize checks that the request's account may write or read, as the bucket's ACL or policy decides.
 func (a *api) authorize(r *routedRequest, action auth.Action, permission auth.Permission) error {
+	ctx := r.RequestCtx()
+	account := accountOf(ctx)
+	if utils.ContextKeyPublicBucket.IsSet(r) || account.Role == auth.RoleAdmin {
+		return nil
+	}
+	acl, err := a.backend.bucketACL(ctx, r.bucket)
+	if err != nil {
+		return err
+	}
+	if grants(acl, account.Access, permission) {
+		if _, err := a.backend.GetBucketPolicy(ctx, r.bucket); isNoPolicy(err) {
+			return nil
+		}
+	}
 	return auth.VerifyAccess(r, a.backend, auth.AccessOptions{
-		Acl: utils.ContextKeyParsedAcl.Get(r).(auth.ACL), AclPermission: permission,
-		Acc: utils.ContextKeyAccount.Get(r).(auth.Account), Bucket: r.bucket, Object: r.key,
-		Actions: []auth.Action{action}, IsPublicRequest: utils.ContextKeyPublicBucket.IsSet(r), Iam: a.accounts,
+		Acl: auth.ACL{Owner: cmp.Or(acl.Owner, a.root.Access)}, AclPermission: permission, Acc: account,
+		Bucket: r.bucket, Object: r.key, Actions: []auth.Action{action}, Iam: a.accounts,
 	})
+}
+
+// authorizePublic checks that the bucket's policy allows an action to everyone, or else that its ACL does.
+func (a *api) authorizePublic(ctx fiber.Ctx, action auth.Action, permission auth.Permission, bucket, key string) error {
+	return auth.VerifyPublicAccess(ctx, a.backend, []auth.Action{action}, permission, bucket, key)
+}
+
+// isNoPolicy reports whether an error says that a bucket has no policy.
+func isNoPolicy(err error) bool {
+	return errors.Is(err, s3err.GetAPIError(s3err.ErrNoSuchBucketPolicy))
 }
 
 // hasPolicy reports whether a bucket has a policy. It returns an S3 error.
 func (a *api) hasPolicy(ctx context.Context, bucket string) (bool, error) {
 	_, err := a.backend.Gateway.GetBucketPolicy(ctx, bucket)
-	if errors.Is(err, s3err.GetAPIError(s3err.ErrNoSuchBucketPolicy)) {
+	if isNoPolicy(err) {
 		return false, nil
 	}
 	return err == nil, err
@@ -69,11 +93,8 @@ func (a *api) authorizePrivate(ctx context.Context, bucket, key, writer string) 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if utils.ContextKeyPublicBucket.IsSet(c) {
-		switch operationOf(c).selector {
-		case "":
-			return auth.VerifyPublicAccess(c, a.backend, auth.GetObjectAction, noGrant, bucket, key)
-		case "attributes":
-			return auth.VerifyPublicAccess(c, a.backend, auth.GetObjectAttributesAction, noGrant, bucket, key)
+		if operationOf(c).selector == "" {
+			return a.authorizePublic(c, auth.GetObjectAction, noGrant, bucket, key)
 		}
 		return nil // no ACL grants other reads to an anonymous request
 	}
@@ -91,22 +112,26 @@ func (a *api) authorizePrivate(ctx context.Context, bucket, key, writer string) 
 	return err
 }
 
-// versionActions are the actions of requests that name a version, by method and subresource. The gateway itself
-// authorizes the deletion of a version.
-var versionActions = map[[2]string]auth.Action{
-	{"GET", ""}:           auth.GetObjectVersionAction,
-	{"HEAD", ""}:          auth.GetObjectVersionAction,
-	{"GET", "attributes"}: auth.GetObjectVersionAttributesAction,
-	{"GET", "tagging"}:    auth.GetObjectVersionTaggingAction,
-	{"PUT", "tagging"}:    auth.PutObjectVersionTaggingAction,
-	{"DELETE", "tagging"}: auth.DeleteObjectVersionTaggingAction,
+// currentActions are the actions for the current object of requests that can name a version, by method and
+// subresource, with the permission of an ACL that grants them.
+var currentActions = map[[2]string]struct {
+	action     auth.Action
+	permission auth.Permission
+}{
+	{"GET", ""}:           {auth.GetObjectAction, auth.PermissionRead},
+	{"HEAD", ""}:          {auth.GetObjectAction, auth.PermissionRead},
+	{"DELETE", ""}:        {auth.DeleteObjectAction, auth.PermissionWrite},
+	{"GET", "tagging"}:    {auth.GetObjectTaggingAction, noGrant},
+	{"PUT", "tagging"}:    {auth.PutObjectTaggingAction, noGrant},
+	{"DELETE", "tagging"}: {auth.DeleteObjectTaggingAction, noGrant},
 }
 
-// authorizeAnonymousVersion is a middleware that checks an unsigned request for a version against the bucket's policy.
-// versitygw checks only the action for the current object.
+// authorizeAnonymousVersion is a middleware for an unsigned request for a version in a bucket with a policy. It needs
+// the action for the current object too, and only the policy can let it read. versitygw checks only the action for the
+// version, and accepts the ACL for it.
 func (a *api) authorizeAnonymousVersion(ctx fiber.Ctx) error {
 	o := operationOf(ctx)
-	action, ok := versionActions[[2]string{o.method, o.selector}]
+	current, ok := currentActions[[2]string{o.method, o.selector}]
 	if !ok || o.of != oneObject || ctx.Query("versionId") == "" || !isAnonymous(ctx) {
 		return nil
 	}
@@ -114,7 +139,11 @@ func (a *api) authorizeAnonymousVersion(ctx fiber.Ctx) error {
 	if has, err := a.hasPolicy(ctx.RequestCtx(), bucket); !has {
 		return err
 	}
-	return auth.VerifyPublicAccess(ctx, a.backend, action, noGrant, bucket, key)
+	err := a.authorizePublic(ctx, current.action, current.permission, bucket, key)
+	if err == nil && current.action == auth.GetObjectAction {
+		err = a.authorizePublic(ctx, auth.GetObjectVersionAction, noGrant, bucket, key)
+	}
+	return err
 }
 
 // isAnonymous reports whether versitygw will treat a request as unsigned.

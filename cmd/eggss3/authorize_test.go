@@ -41,13 +41,15 @@ func TestProtectionOfVersions(t *testing.T) {
 			"Action":["s3:PutObject","s3:DeleteObject"],"Resource":"arn:aws:s3:::public/*"}]}`)
 		const md5 = "\nContent-MD5: 1B2M2Y8AsgTpgAmY7PhCfg=="
 		for request, want := range map[string]int{
-			"PUT /public/b": 200, "DELETE /public/a?versionId=" + id: 403, "PUT /public/c" + md5 + compliant: 403,
-			"PUT /public/d" + md5 + "\nx-amz-object-lock-legal-hold: ON": 403,
+			"PUT /public/b": 200, "DELETE /public/a?versionId=" + id: 403, "PUT /public/c" + md5 + compliant: 400,
+			"PUT /public/d" + md5 + "\nx-amz-object-lock-legal-hold: ON": 400,
 		} {
 			if got := roundTrip(t, s.newRequest(t, request, "")); got.status != want {
 				t.Errorf("%s: %d, want %d", request, got.status, want)
 			}
 		}
+		owner.expect(t, 404, "HEAD /public/c", "")
+		owner.expect(t, 404, "HEAD /public/d", "")
 	})
 	t.Run("ACL", func(t *testing.T) {
 		put("PUT /granted"+withLocks+"\nx-amz-grant-write: visitor\nx-amz-grant-full-control: keeper", "")

@@ -7,7 +7,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/gofiber/fiber/v3"
-	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/cmd/eggss3/gateway"
@@ -16,9 +15,13 @@ import (
 // backend gives the gateway those parts of a request that versitygw does not pass on.
 type backend struct{ *gateway.Gateway }
 
-// omitted is what versitygw does not pass on of a PUT. A request keeps it under omittedKey.
+// StoresDotSegmentKeys leaves keys with the components . and .. to the gateway. Its refusal names the component, and
+// does not fail the other keys of a DeleteObjects.
+func (backend) StoresDotSegmentKeys() bool { return true }
+
+// omitted is what versitygw does not pass on of a write. A request keeps it under omittedKey.
 type omitted struct {
-	target    gateway.Conditions    // of a copy
+	target    gateway.Conditions    // of a CompleteMultipartUpload
 	metadata  map[string]string     // from the query, where SDKs put it in a presigned URL
 	ownership types.ObjectOwnership // of a new bucket, without versitygw's default
 }
@@ -41,7 +44,6 @@ func keepOmitted(ctx fiber.Ctx) error {
 		return ctx.Next()
 	}
 	o := omitted{metadata: make(map[string]string)}
-	o.target.IfMatch, o.target.IfNoneMatch = utils.ParsePreconditionMatchHeaders(ctx)
 	for k, v := range ctx.Request().URI().QueryArgs().All() {
 		if name, ok := strings.CutPrefix(strings.ToLower(string(k)), "x-amz-meta-"); ok {
 			o.metadata[name] = string(v)
@@ -63,9 +65,9 @@ func (b backend) PutObject(ctx context.Context, in s3response.PutObjectInput) (
 	return b.Gateway.PutObject(ctx, in)
 }
 
-// CopyObject applies If-Match and If-None-Match to the target.
+// CopyObject adds the metadata in the query, and applies If-Match and If-None-Match to the target.
 func (b backend) CopyObject(ctx context.Context, in s3response.CopyObjectInput) (s3response.CopyObjectOutput, error) {
 	o, _ := ctx.Value(omittedKey{}).(omitted)
 	maps.Copy(in.Metadata, o.metadata)
-	return b.CopyObjectIf(ctx, in, o.target)
+	return b.CopyObjectIf(ctx, in, gateway.Conditions{IfMatch: in.IfMatch, IfNoneMatch: in.IfNoneMatch})
 }

@@ -154,11 +154,12 @@ func (b backend) PutBucketAcl(ctx context.Context, bucket string, acl []byte) er
 func (a *api) putBucketACL(r *routedRequest) error {
 	name := metrics.ActionPutBucketAcl
 	return controllers.ProcessHandlers(a.aclController.PutBucketAcl, name, &controllers.Services{},
-		middlewares.BucketObjectNameValidator(),
+		middlewares.BucketObjectNameValidator(a.backend),
 		middlewares.AuthorizePublicBucketAccess(
 			a.backend, name, auth.PutBucketAclAction, auth.PermissionWriteAcp, a.region, false),
 		middlewares.VerifyPresignedV4Signature(a.root, a.accounts, a.region, false),
 		middlewares.VerifyV4Signature(a.root, a.accounts, a.region, false, true, false),
+		middlewares.ReadRequestBody(middlewares.PutBucketAclBodyLimit),
 		middlewares.VerifyChecksums(false, false, false),
 		middlewares.ParseAcl(a.backend),
 		func(fiber.Ctx) error { return rewriteGrantees(r) },

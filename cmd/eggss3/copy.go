@@ -1,7 +1,8 @@
 package main
 
 import (
-	"strings"
+	"net/http"
+	"time"
 
 	"github.com/gofiber/fiber/v3"
 	"github.com/versity/versitygw/auth"
@@ -22,8 +23,8 @@ func isCopy(ctx fiber.Ctx) bool {
 	return (o.name == "PutObject" || isPart) && ctx.Get(copySourceHeader) != ""
 }
 
-// copy serves CopyObject and UploadPartCopy. It replaces versitygw's authorization, which takes the version id for a
-// part of the source key.
+// copy serves CopyObject and UploadPartCopy. It replaces versitygw's authorization, which does not give the condition
+// s3:VersionId the version of the source.
 func (a *api) copy(r *routedRequest) error {
 	serve, name := a.controller.UploadPartCopy, metrics.ActionUploadPartCopy
 	actions := []auth.Action{auth.PutObjectAction}
@@ -34,20 +35,22 @@ func (a *api) copy(r *routedRequest) error {
 		}
 	}
 	return controllers.ProcessHandlers(serve, name, &controllers.Services{},
-		middlewares.BucketObjectNameValidator(),
+		middlewares.BucketObjectNameValidator(a.backend),
 		middlewares.AuthorizePublicBucketAccess(
 			a.backend, name, auth.PutObjectAction, auth.PermissionWrite, a.region, false),
 		middlewares.VerifyPresignedV4Signature(a.root, a.accounts, a.region, false),
 		middlewares.VerifyV4Signature(a.root, a.accounts, a.region, false, true, false),
+		middlewares.ReadRequestBody(middlewares.NoRequestBody),
 		middlewares.ParseAcl(a.backend),
 		func(fiber.Ctx) error { return a.authorizeCopy(r, actions) },
+		rewriteSourceTimes,
 	)(r)
 }
 
 // authorizeCopy checks the actions on the target, and the read of the source.
 func (a *api) authorizeCopy(r *routedRequest, actions []auth.Action) error {
-	header := strings.TrimPrefix(r.Get(copySourceHeader), "/")
-	if err := utils.ValidateCopySource(header); err != nil {
+	header := r.Get(copySourceHeader)
+	if err := utils.ValidateCopySource(header, a.backend); err != nil {
 		return err
 	}
 	for _, action := range actions {
@@ -72,18 +75,31 @@ func (a *api) authorizeSource(r *routedRequest, header string) error {
 	if err != nil {
 		return err
 	}
-	acl, err := a.backend.bucketACL(r.RequestCtx(), source.Bucket)
-	if err != nil {
-		return err
-	}
 	action := auth.GetObjectAction
 	if source.Version != "" {
 		action = auth.GetObjectVersionAction
 	}
-	return auth.VerifyAccess(sourceRequest{r, source.Version}, a.backend, auth.AccessOptions{
-		Acl: acl, AclPermission: auth.PermissionRead, Acc: account,
-		Bucket: source.Bucket, Object: source.Key, Actions: []auth.Action{action}, Iam: a.accounts,
-	})
+	request := &routedRequest{sourceRequest{r, source.Version}, source.Bucket, source.Key, r.request}
+	return a.authorize(request, action, auth.PermissionRead)
+}
+
+// parseSourceTime parses the time of a condition on the source.
+func parseSourceTime(value string) (time.Time, bool) {
+	t, err := time.Parse(time.RFC1123, value)
+	if err != nil {
+		t, err = time.Parse(time.RFC3339, value)
+	}
+	return t, err == nil
+}
+
+// rewriteSourceTimes gives these times HTTP's format. versitygw would ignore others, and those before 1970.
+func rewriteSourceTimes(ctx fiber.Ctx) error {
+	for _, name := range []string{copySourceHeader + "-If-Modified-Since", copySourceHeader + "-If-Unmodified-Since"} {
+		if t, ok := parseSourceTime(ctx.Get(name)); ok {
+			ctx.Request().Header.Set(name, time.Unix(max(t.Unix(), 0), 0).UTC().Format(http.TimeFormat))
+		}
+	}
+	return nil
 }
 
 // sourceRequest is a copy as the policy of its source sees it: the condition s3:VersionId is about the source.

@@ -100,12 +100,10 @@ func (s *server) testAnonymousVersions(t *testing.T) {
 	} {
 		s.expect(t, 204, "PUT /site?policy", policy)
 		s.expectAnonymous(t, 200, "GET /site/a")
-		for _, request := range []string{
-			"GET " + version, "HEAD " + version, "GET " + version + "&tagging",
-			"GET " + version + "&attributes\nx-amz-object-attributes: ETag",
-		} {
+		for _, request := range []string{"GET " + version, "HEAD " + version, "GET " + version + "&tagging"} {
 			s.expectAnonymous(t, status, request)
 		}
+		s.expectAnonymous(t, 403, "GET "+version+"&attributes\nx-amz-object-attributes: ETag") // as in S3
 	}
 	s.expect(t, 204, "PUT /site?policy", policyOf("Allow * DeleteObjectTagging site/*"))
 	s.expectAnonymous(t, 204, "DELETE /site/a?tagging")

@@ -37,11 +37,12 @@ func hasBucketACL(ctx fiber.Ctx) bool {
 func (a *api) createWithACL(r *routedRequest) error {
 	name := metrics.ActionCreateBucket
 	return controllers.ProcessHandlers(a.aclController.CreateBucket, name, &controllers.Services{},
-		middlewares.BucketObjectNameValidator(),
+		middlewares.BucketObjectNameValidator(a.backend),
 		middlewares.AuthorizePublicBucketAccess(
 			a.backend, name, auth.CreateBucketAction, auth.PermissionWrite, a.region, false),
 		middlewares.VerifyPresignedV4Signature(a.root, a.accounts, a.region, false),
 		middlewares.VerifyV4Signature(a.root, a.accounts, a.region, false, true, false),
+		middlewares.ReadRequestBody(middlewares.CreateBucketBodyLimit),
 		middlewares.VerifyChecksums(false, false, false),
 		func(fiber.Ctx) error {
 			if r.Get(ownershipHeader) == "" {

@@ -112,7 +112,7 @@ func (s *server) testEmptyElements(t *testing.T) {
 	s.expect(t, 200, "PUT /omitted?lifecycle", nest("LifecycleConfiguration/Rule",
 		"<ID>r</ID><Filter/><Status>Enabled</Status>"+nest("Expiration/Days", "1")))
 	const attributes = "?attributes\nx-amz-object-attributes: ETag,Checksum,ObjectParts,StorageClass,ObjectSize"
-	empty := regexp.MustCompile(`<(\w+)></`)
+	empty := regexp.MustCompile(`<(\w+)(?: xmlns="[^"]*")?></`)
 	for _, c := range []struct{ request, body, want string }{
 		{"GET /omitted/a?retention", "", ""},
 		{"GET /omitted?object-lock", "", ""},

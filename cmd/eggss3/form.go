@@ -5,8 +5,8 @@ import (
 	"io"
 	"mime"
 	"mime/multipart"
-	"net/http"
 	"strings"
+	"time"
 
 	"github.com/gofiber/fiber/v3"
 	"github.com/valyala/fasthttp"
@@ -20,37 +20,39 @@ import (
 	"eggsfs/cmd/eggss3/gateway"
 )
 
-// maxFormFields is how many bytes of a form may precede its file. They are held in memory before the signature is
-// checked. S3 allows 20 KB.
-const maxFormFields = 128 << 10
+// maxFormStart is how many bytes of a form are read to find its file. They are held in memory before the signature is
+// checked. Like S3, versitygw allows 20 KiB before the file.
+const maxFormStart = 32 << 10
 
-var errLongForm = s3err.APIError{
-	Code: "MaxPostPreDataLengthExceededError", HTTPStatusCode: http.StatusBadRequest,
-	Description: "The fields before the file of a form can have 128 KiB at most.",
-}
+var errLongForm = s3err.GetMaxPostPreDataLengthExceededErr(20 << 10)
 
-// form is a POST upload. Beyond versitygw's route, it accepts signature version 2, ${filename} and fields after the
-// file, and applies the bucket policy to the key.
+// maxFormAge is how long a signature of version 4 is valid. versitygw allows 7 days.
+const maxFormAge = time.Hour
+
+// form is a POST upload. Beyond versitygw's route, it accepts signature version 2 and ${filename}, and refuses
+// fields after the file that would be ignored.
 type form struct {
 	*api
 	*routedRequest
 	boundary, filename string
 	signedV2           bool
+	file               *formFile
 }
 
 // postObject serves a POST upload.
 func (a *api) postObject(r *routedRequest) error {
 	f := &form{api: a, routedRequest: r}
 	return controllers.ProcessHandlers(a.controller.POSTObject, metrics.ActionPostObject, &controllers.Services{},
-		middlewares.BucketObjectNameValidator(), f.preview, f.authenticate, f.resolveKey,
+		middlewares.BucketObjectNameValidator(a.backend), f.preview, f.authenticate, checkFormAge, f.resolveKey,
 		middlewares.AuthorizePublicBucketAccess(
 			a.backend, metrics.ActionPostObject, auth.PutObjectAction, auth.PermissionWrite, a.region, false),
 		middlewares.ParseAcl(a.backend),
-		f.authorizeKey, f.endFile,
+		f.useFile,
 	)(r)
 }
 
-// preview reads the form up to its file, for what versitygw's parser does not report. The request then starts over.
+// preview reads the form up to its file, for what versitygw's parser does not report. That parser then gets only
+// what has been read.
 func (f *form) preview(fiber.Ctx) error {
 	_, params, _ := mime.ParseMediaType(f.Get("Content-Type"))
 	body, _ := utils.ContextKeyBodyReader.Get(f).(io.Reader)
@@ -58,11 +60,11 @@ func (f *form) preview(fiber.Ctx) error {
 		return nil // versitygw refuses it
 	}
 	var seen bytes.Buffer
-	parts := multipart.NewReader(io.TeeReader(io.LimitReader(body, maxFormFields), &seen), f.boundary)
+	parts := multipart.NewReader(io.TeeReader(io.LimitReader(body, maxFormStart), &seen), f.boundary)
 	var fields []int // the parts that have a file name although they are fields
 	for n := 0; ; n++ {
 		p, err := parts.NextRawPart()
-		if err != nil && seen.Len() == maxFormFields {
+		if err != nil && seen.Len() == maxFormStart {
 			return errLongForm
 		} else if err != nil {
 			return s3err.GetAPIError(s3err.ErrMalformedPOSTRequest)
@@ -75,13 +77,16 @@ func (f *form) preview(fiber.Ctx) error {
 			fields = append(fields, n)
 		} else if is || name == "file" { // as versitygw recognizes the file
 			f.filename = file[strings.LastIndexAny(file, `/\`)+1:]
+			f.file = &formFile{fields: n}
 			break
 		}
 	}
+	f.file.parts = multipart.NewReader(io.MultiReader(bytes.NewReader(seen.Bytes()), body), f.boundary)
 	dropFilenames(seen.Bytes(), f.boundary, fields)
 	again := &fasthttp.Request{}
 	f.request.Header.CopyTo(&again.Header)
-	again.SetBodyStream(io.MultiReader(&seen, body), f.request.Header.ContentLength())
+	again.SetBodyStream(&seen, f.request.Header.ContentLength())
+	utils.ContextKeyBodyStream.Delete(f) // versitygw would prefer it
 	f.request = again
 	return nil
 }
@@ -101,7 +106,7 @@ func dropFilenames(form []byte, boundary string, parts []int) {
 // authenticate parses the fields, and verifies their signature if they have one.
 func (f *form) authenticate(ctx fiber.Ctx) error {
 	if !f.signedV2 {
-		return middlewares.AuthorizePostObject(f.root, f.accounts, f.region)(ctx)
+		return middlewares.AuthorizePostObject(f.backend, f.root, f.accounts, f.region)(ctx)
 	}
 	length := f.request.Header.ContentLength()
 	if length < 0 {
@@ -133,8 +138,16 @@ func (f *form) authenticate(ctx fiber.Ctx) error {
 	utils.ContextKeyAccount.Set(ctx, account)
 	utils.ContextKeyAuthenticated.Set(ctx, true)
 	utils.ContextKeyObjectPostResult.Set(ctx, middlewares.PostObjectResult{
-		Fields: fields, FileRdr: parsed.FileRdr, ContentLength: parsed.ContentLength,
+		Fields: fields, FileRdr: parsed.FileRdr, ProposedSize: parsed.ProposedSize,
 	})
+	return nil
+}
+
+// checkFormAge applies maxFormAge.
+func checkFormAge(ctx fiber.Ctx) error {
+	if s, ok := utils.ContextKeySignature.Get(ctx).(auth.Signature); ok && time.Since(s.SigningTime) > maxFormAge {
+		return s3err.InvalidPolicyDocument.PolicyExpired()
+	}
 	return nil
 }
 
@@ -147,20 +160,11 @@ func (f *form) resolveKey(ctx fiber.Ctx) error {
 	}
 	f.key = strings.ReplaceAll(fields["key"], variable, f.filename)
 	fields["key"] = f.key
-	if !utils.IsObjectNameValid(f.key) {
+	if !utils.IsObjectNameValid(f.key, f.backend) {
 		return s3err.GetAPIError(s3err.ErrBadRequest)
 	}
 	if fields["acl"] != "" || fields["x-amz-acl"] != "" { // checkForm accepts only private ones
 		ctx.Locals(gateway.PrivateACLKey{}, true)
 	}
 	return checkForm(fields)
-}
-
-// authorizeKey checks the access to the key. It replaces versitygw's check, which is for the bucket.
-func (f *form) authorizeKey(ctx fiber.Ctx) error {
-	if err := f.authorize(f.routedRequest, auth.PutObjectAction, auth.PermissionWrite); err != nil {
-		return err
-	}
-	utils.ContextKeyIsRoot.Set(ctx, true)
-	return nil
 }

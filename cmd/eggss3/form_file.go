@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/gofiber/fiber/v3"
-	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/s3api/middlewares"
 	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
@@ -20,43 +19,38 @@ var effectiveFields = []string{
 	"acl", "cache-control", "content-*", "expires", "file", "key", "redirect", "success_action_*", "tagging", "x-amz-*",
 }
 
-// formFile is the file of a form. versitygw's reader ends only at the end of the form, so it includes later fields.
+// formFile is the file of a form. versitygw's reader would ignore all that follows the file.
 type formFile struct {
-	parts  *multipart.Reader
-	file   io.Reader // nil until the first read, which waits for the client
+	parts  *multipart.Reader // of the whole form
+	fields int               // the number of unread parts before the file
+	file   io.Reader         // nil until the first read
 	length int64
-	// checkLength applies the form's policy, which versitygw has applied to the length with the later fields.
-	checkLength func(int64) error
-	err         error
+	err    error
 }
 
-// endFile makes the file of the form end at the next boundary.
-func (f *form) endFile(ctx fiber.Ctx) error {
-	parsed := utils.ContextKeyObjectPostResult.Get(ctx).(middlewares.PostObjectResult)
-	first, last := strings.NewReader("--"+f.boundary+"\r\n\r\n"), strings.NewReader("\r\n--"+f.boundary+"--\r\n")
-	file := &formFile{parts: multipart.NewReader(io.MultiReader(first, parsed.FileRdr, last), f.boundary)}
-	if !utils.ContextKeyPublicBucket.IsSet(ctx) {
-		policy, err := auth.ParsePOSTPolicyBase64(parsed.Fields["policy"])
-		if err != nil {
-			return err
-		}
-		in := auth.PostPolicyEvalInput{Bucket: ctx.Params("bucket"), Key: f.key, Fields: parsed.Fields}
-		file.checkLength = func(length int64) error {
-			in.ContentLength = length
-			return policy.Evaluate(in)
-		}
+// useFile replaces versitygw's reader of the file.
+func (f *form) useFile(ctx fiber.Ctx) error {
+	if f.file == nil {
+		return s3err.GetAPIError(s3err.ErrMalformedPOSTRequest)
 	}
-	parsed.FileRdr = file
+	parsed := utils.ContextKeyObjectPostResult.Get(ctx).(middlewares.PostObjectResult)
+	parsed.FileRdr = f.file
+	if parsed.ProposedSize > 0 { // it is a limit, and too low if a line of the file begins like the boundary
+		parsed.ProposedSize = int64(f.request.Header.ContentLength())
+	}
 	utils.ContextKeyObjectPostResult.Set(ctx, parsed)
 	return nil
 }
+
+// BufferedSize reports that the size is not known in advance.
+func (f *formFile) BufferedSize() (int64, bool) { return 0, false }
 
 // Length returns the number of bytes read.
 func (f *formFile) Length() int64 { return f.length }
 
 // Read returns io.EOF only if the rest of the form is valid.
 func (f *formFile) Read(p []byte) (n int, _ error) {
-	if f.file == nil && f.err == nil {
+	for ; f.fields >= 0 && f.err == nil; f.fields-- {
 		f.file, f.err = f.parts.NextRawPart()
 	}
 	if f.err == nil {
@@ -75,11 +69,6 @@ func (f *formFile) Read(p []byte) (n int, _ error) {
 
 // readRest discards the fields after the file, and returns io.EOF if the object can be stored without them.
 func (f *formFile) readRest() error {
-	if f.checkLength != nil {
-		if err := f.checkLength(f.length); err != nil {
-			return err
-		}
-	}
 	for {
 		p, err := f.parts.NextRawPart()
 		if err != nil {

@@ -20,6 +20,9 @@ const transitionHeader = "x-amz-transition-default-minimum-object-size"
 // transitionMinimums are its values. The first is the default.
 var transitionMinimums = []string{"all_storage_classes_128K", "varies_by_storage_class"}
 
+// maxLifecycle limits the body of a request. versitygw has no limit for this operation, and this is its largest.
+var maxLifecycle = middlewares.CompleteMultipartUploadBodyLimit
+
 // lifecycle serves GET, PUT and DELETE of a bucket's lifecycle configuration.
 func (a *api) lifecycle(r *routedRequest) error {
 	name, action := metrics.ActionPutBucketLifecycleConfiguration, auth.PutLifecycleConfigurationAction
@@ -30,10 +33,11 @@ func (a *api) lifecycle(r *routedRequest) error {
 	}
 	return controllers.ProcessHandlers(
 		func(fiber.Ctx) (*controllers.Response, error) { return a.serveLifecycle(r) }, name, &controllers.Services{},
-		middlewares.BucketObjectNameValidator(),
+		middlewares.BucketObjectNameValidator(a.backend),
 		middlewares.AuthorizePublicBucketAccess(a.backend, name, action, permission, a.region, false),
 		middlewares.VerifyPresignedV4Signature(a.root, a.accounts, a.region, false),
 		middlewares.VerifyV4Signature(a.root, a.accounts, a.region, false, true, false),
+		middlewares.ReadRequestBody(maxLifecycle),
 		middlewares.VerifyChecksums(false, r.Method() == http.MethodPut, false),
 		middlewares.ParseAcl(a.backend),
 		func(fiber.Ctx) error { return a.authorize(r, action, permission) },

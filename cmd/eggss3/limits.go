@@ -1,10 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"strings"
 
 	"github.com/gofiber/fiber/v3"
 	"github.com/versity/versitygw/s3api/controllers"
+	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
 )
 
@@ -41,4 +43,14 @@ func isObject(ctx fiber.Ctx) bool {
 		return strings.HasPrefix(string(ctx.Request().Header.ContentType()), fiber.MIMEMultipartForm)
 	}
 	return false
+}
+
+// rewindText is a middleware that lets versitygw read a body that an earlier one has read into memory. versitygw
+// verifies the SHA-256 as it reads, and its readers would still refer to the stream, which fasthttp has released.
+func rewindText(ctx fiber.Ctx) error {
+	if r := ctx.Request(); !r.IsBodyStream() {
+		utils.ContextKeyBodyStream.Delete(ctx)
+		utils.ContextKeyBodyReader.Set(ctx, bytes.NewReader(r.Body()))
+	}
+	return ctx.Next()
 }

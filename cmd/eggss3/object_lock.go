@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -33,8 +34,21 @@ func asksFor(ctx context.Context, selector string) bool {
 	return o != nil && o.selector == selector
 }
 
+// asksForLock reports whether a request has a header that locks the object which it writes.
+func asksForLock(ctx context.Context) bool {
+	o, _ := ctx.Value(operationKey{}).(*operation)
+	request, ok := ctx.(*fasthttp.RequestCtx)
+	return ok && o != nil && slices.ContainsFunc(lockHeaders, func(name string) bool {
+		return slices.Contains(o.headers, name) && len(request.Request.Header.Peek(name)) > 0
+	})
+}
+
 // GetObjectLockConfiguration hides the configuration from versitygw's own check of locks. The cluster enforces them.
+// versitygw has to see it to accept a lock on a new object, and then checks no other, since the bucket is versioned.
 func (b backend) GetObjectLockConfiguration(ctx context.Context, bucket string) ([]byte, error) {
+	if asksForLock(ctx) {
+		return b.ObjectLocks().Configuration(ctx, bucket)
+	}
 	if !asksFor(ctx, "object-lock") {
 		return nil, s3err.GetAPIError(s3err.ErrObjectLockConfigurationNotFound)
 	}
@@ -45,9 +59,6 @@ func (b backend) GetObjectLockConfiguration(ctx context.Context, bucket string) 
 	config, err := auth.ParseBucketLockConfigurationOutput(text)
 	if err != nil {
 		return nil, err
-	}
-	if config.Rule.DefaultRetention == nil { // versitygw would send an empty Rule
-		config.Rule = nil
 	}
 	amend(ctx, replaceWith(struct {
 		XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ObjectLockConfiguration"`
@@ -83,10 +94,11 @@ func (a *api) putRetention(r *routedRequest) error {
 	name, action := metrics.ActionPutObjectRetention, auth.PutObjectRetentionAction
 	return controllers.ProcessHandlers(
 		func(fiber.Ctx) (*controllers.Response, error) { return &controllers.Response{}, a.setRetention(r) },
-		name, &controllers.Services{}, middlewares.BucketObjectNameValidator(),
+		name, &controllers.Services{}, middlewares.BucketObjectNameValidator(a.backend),
 		middlewares.AuthorizePublicBucketAccess(a.backend, name, action, auth.PermissionWrite, a.region, false),
 		middlewares.VerifyPresignedV4Signature(a.root, a.accounts, a.region, false),
 		middlewares.VerifyV4Signature(a.root, a.accounts, a.region, false, true, false),
+		middlewares.ReadRequestBody(middlewares.PutObjectRetentionBodyLimit),
 		middlewares.VerifyChecksums(false, false, true),
 		middlewares.ParseAcl(a.backend),
 		func(fiber.Ctx) error { return a.authorize(r, action, auth.PermissionWrite) },

@@ -4,18 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/auth"
-	"github.com/versity/versitygw/s3api/utils"
-	"github.com/versity/versitygw/s3err"
 )
-
-// versitygw lets only the policy decide if a bucket has one, so any policy would lock out the owner. In S3 the owner
-// may do all that the policy does not deny, and can always read, replace and delete the policy.
 
 // isOwner reports whether the account of a request owns the bucket that has this ACL.
 func isOwner(ctx context.Context, acl []byte) bool {
@@ -29,48 +22,48 @@ func managesPolicy(ctx context.Context) bool {
 	return o != nil && o.of == oneBucket && o.selector == "policy"
 }
 
-// GetBucketAcl exempts the owner's requests for the policy from authorization. versitygw calls it after it has
-// verified the signature. It also corrects the XML of the ACL.
+// GetBucketAcl admits a request: versitygw calls it after it has verified the signature. It hides the grants from a
+// signed one, for which aclsAsPolicies applies them. It also corrects the XML of the ACL.
 func (b backend) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]byte, error) {
-	acl, err := b.Gateway.GetBucketAcl(ctx, in)
+	text, err := b.Gateway.GetBucketAcl(ctx, in)
 	if err == nil {
-		err = b.admit(ctx, *in.Bucket, acl)
+		err = b.admit(ctx, *in.Bucket, text)
 	}
-	if request, ok := ctx.(*fasthttp.RequestCtx); ok && err == nil && managesPolicy(ctx) && isOwner(ctx, acl) {
-		request.SetUserValue(string(utils.ContextKeyIsRoot), true)
+	if err != nil {
+		return nil, err
 	}
-	if o, _ := ctx.Value(operationKey{}).(*operation); o != nil && o.of == oneBucket && o.selector == "acl" &&
-		o.method == fasthttp.MethodGet {
-		parsed, _ := auth.ParseACL(acl) // versitygw reports the error
-		amend(ctx, replaceWith(documentOf(parsed)))
+	acl, err := auth.ParseACL(text)
+	if err != nil {
+		return nil, err
 	}
-	return acl, err
+	if o, _ := ctx.Value(operationKey{}).(*operation); o != nil && o.key() == "GET bucket acl" {
+		amend(ctx, replaceWith(documentOf(acl)))
+	}
+	if accountOf(ctx).Access == "" {
+		return text, nil
+	}
+	return json.Marshal(auth.ACL{Owner: acl.Owner})
 }
 
-// GetBucketPolicy adds a statement when the policy is evaluated for the owner, or for a person in a bucket without one.
-// Without a policy, versitygw would not let the owner bypass governance mode.
+// GetBucketPolicy adds a statement when the policy is evaluated for a person in a bucket without an owner.
 func (b backend) GetBucketPolicy(ctx context.Context, bucket string) ([]byte, error) {
 	if managesPolicy(ctx) {
 		return b.Gateway.GetBucketPolicy(ctx, bucket)
 	}
-	text, err := b.PolicyFor(ctx, bucket, accountOf(ctx).Access, onlyKey(ctx, bucket))
-	none := errors.Is(err, s3err.GetAPIError(s3err.ErrNoSuchBucketPolicy))
-	if err != nil && !(none && (bypasses(ctx) || hasPerson(ctx))) {
+	access := accountOf(ctx).Access
+	text, err := b.PolicyFor(ctx, bucket, access, onlyKey(ctx, bucket))
+	if access == "" || !hasPerson(ctx) || err != nil && !isNoPolicy(err) {
 		return text, err
 	}
 	acl, failed := b.bucketACL(ctx, bucket)
-	switch access := accountOf(ctx).Access; {
-	case failed != nil || access == "":
-	case acl.Owner == access && (!none || bypasses(ctx)):
-		return withStatement(text, bucket, access, []string{"s3:*"})
-	case acl.Owner == "" && hasPerson(ctx):
+	if failed == nil && acl.Owner == "" {
 		return withStatement(text, bucket, access, ownerlessActions)
 	}
 	return text, cmp.Or(failed, err)
 }
 
 // withStatement returns a policy, which may be nil, with a statement that allows actions to an account.
-func withStatement(text []byte, bucket, access string, actions []string) ([]byte, error) {
+func withStatement(text []byte, bucket, access string, actions []auth.Action) ([]byte, error) {
 	var policy struct {
 		Version   json.RawMessage `json:",omitempty"`
 		Statement []json.RawMessage

@@ -5,11 +5,13 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"io"
+	"strconv"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/gofiber/fiber/v3"
 	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/s3api/utils"
+	"github.com/versity/versitygw/s3err"
 )
 
 // maxUpload is the size of the largest body of a put or a part, in bytes, as in S3.
@@ -55,6 +57,25 @@ func (boundedBody) Length() int64 { return maxUpload }
 
 // uploadBody returns the body and the length of a put or a part. They change if it has a payload.
 func uploadBody(ctx context.Context, body io.Reader, length *int64) (io.Reader, *int64, error) {
+	request := &ctx.(*fasthttp.RequestCtx).Request
+	switch body.(type) {
+	case *utils.ContentLengthRangeReader: // of a form, whose length includes the fields after the file
+		return boundedBody{body}, length, nil
+	case *utils.ContentLengthReader:
+		// The gateway checks the length itself, and takes the MD5 from the reader below if that verifies Content-MD5.
+		if inner, ok := ctx.Value(string(utils.ContextKeyBodyReader)).(io.Reader); ok {
+			body = inner
+		}
+	}
+	// versitygw ignores this header unless it decodes chunks, which it does not for a presigned URL. The chunks would
+	// be stored with their framing.
+	if text := request.Header.Peek("X-Amz-Decoded-Content-Length"); len(text) > 0 {
+		decoded, err := strconv.ParseUint(string(text), 10, 63)
+		if err != nil {
+			return nil, nil, s3err.GetAPIError(s3err.ErrInvalidRequest)
+		}
+		length = new(int64(decoded))
+	}
 	p, ok := ctx.Value(payloadKey{}).(payload)
 	if !ok {
 		return body, length, nil
@@ -63,7 +84,7 @@ func uploadBody(ctx context.Context, body io.Reader, length *int64) (io.Reader, 
 	if !p.chunked {
 		return checked, length, err
 	}
-	ctx.(*fasthttp.RequestCtx).Request.Header.SetContentLength(-1)
+	request.Header.SetContentLength(-1)
 	return boundedBody{checked}, new(int64(maxUpload)), err
 }
 

@@ -50,7 +50,7 @@ var needs = map[string]need{
 
 // ownerlessActions are what S3's authorization grants to a person in a bucket without an owner. Locking versions is not
 // among them, since no mount can do that. Of versions, the gateway lets it delete only delete markers there.
-var ownerlessActions = []string{
+var ownerlessActions = []auth.Action{
 	"s3:Get*", "s3:List*", "s3:PutObject", "s3:PutObjectAcl", "s3:PutObjectTagging", "s3:DeleteObject",
 	"s3:DeleteObjectTagging", "s3:DeleteObjectVersion", "s3:AbortMultipartUpload",
 }

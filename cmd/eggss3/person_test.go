@@ -121,6 +121,9 @@ func (x site) testEveryOperation() {
 			request = o.method + " " + target + "?uploadId=" + upload + map[string]string{"PUT": "&partNumber=1"}[o.method]
 		}
 		body := map[string]string{"PUT": "<Document/>", "POST": "<Document/>"}[o.method]
+		if o.name == "CreateMultipartUpload" { // which refuses a body before it checks the access
+			body = ""
+		}
 		switch r := x.olga.send(x.T, request, body); {
 		case o.name == "CreateBucket" && strings.Contains(r.body, "BucketAlreadyExists"):
 		case o.name == "ListBuckets" && r.status == 200 && !strings.Contains(r.body, "<Name>all<"):

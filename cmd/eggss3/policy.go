@@ -9,7 +9,6 @@ import (
 	"github.com/versity/versitygw/metrics"
 	"github.com/versity/versitygw/s3api/controllers"
 	"github.com/versity/versitygw/s3api/middlewares"
-	"github.com/versity/versitygw/s3api/utils"
 
 	"eggsfs/cmd/eggss3/gateway"
 )
@@ -20,22 +19,18 @@ const maxPolicy = 20 << 10
 // anyAction matches the action "*" of a policy, which versitygw knows only as "s3:*".
 var anyAction = regexp.MustCompile(`("Action"\s*:\s*\[?\s*")\*"`)
 
-// putPolicy serves PutBucketPolicy. versitygw would let an ACL's WRITE grant itself all rights with it.
+// putPolicy serves PutBucketPolicy. An ACL's WRITE is not enough, since a policy can grant all rights.
 func (a *api) putPolicy(r *routedRequest) error {
 	name, action := metrics.ActionPutBucketPolicy, auth.PutBucketPolicyAction
 	return controllers.ProcessHandlers(a.controller.PutBucketPolicy, name, &controllers.Services{},
-		middlewares.BucketObjectNameValidator(),
+		middlewares.BucketObjectNameValidator(a.backend),
 		middlewares.AuthorizePublicBucketAccess(a.backend, name, action, auth.PermissionWriteAcp, a.region, false),
 		middlewares.VerifyPresignedV4Signature(a.root, a.accounts, a.region, false),
 		middlewares.VerifyV4Signature(a.root, a.accounts, a.region, false, true, false),
+		middlewares.ReadRequestBody(middlewares.PutBucketPolicyBodyLimit),
 		middlewares.VerifyChecksums(false, false, false),
 		middlewares.ParseAcl(a.backend),
-		func(fiber.Ctx) error {
-			if isOwner, _ := utils.ContextKeyIsRoot.Get(r).(bool); isOwner { // see backend.GetBucketAcl
-				return nil
-			}
-			return a.authorize(r, action, auth.PermissionWriteAcp)
-		},
+		func(fiber.Ctx) error { return a.authorize(r, action, auth.PermissionWriteAcp) },
 		func(fiber.Ctx) error {
 			if size := len(r.BodyRaw()); size > maxPolicy {
 				return malformedPolicy("The policy has %d bytes, and may have at most %d.", size, maxPolicy)

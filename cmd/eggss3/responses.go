@@ -82,16 +82,20 @@ func replaceWith(v any) amendment {
 	}
 }
 
-// GetObjectAttributes adds the number of parts.
+// GetObjectAttributes adds the number of parts, and IsTruncated, which versitygw omits if it is false.
 func (b backend) GetObjectAttributes(ctx context.Context, in *s3.GetObjectAttributesInput) (
 	s3response.GetObjectAttributesResponse, error,
 ) {
 	out, parts, err := b.ObjectAttributes(ctx, in)
-	amend(ctx, func(body []byte) ([]byte, error) {
-		const start = "<ObjectParts>"
-		counted := fmt.Appendf(nil, "%s<PartsCount>%d</PartsCount>", start, parts)
-		return bytes.Replace(body, []byte(start), counted, 1), nil
-	})
+	if out.ObjectParts != nil {
+		out.ObjectParts.PartsCount = new(int32(parts))
+	}
+	if out.ObjectParts != nil && !out.ObjectParts.IsTruncated {
+		amend(ctx, func(body []byte) ([]byte, error) {
+			const start = "<ObjectParts>"
+			return bytes.Replace(body, []byte(start), []byte(start+"<IsTruncated>false</IsTruncated>"), 1), nil
+		})
+	}
 	return out, err
 }
 

@@ -64,18 +64,20 @@ func (s *server) testOwner(t *testing.T) {
 
 // testEncoding: with encoding-type=url, clients decoded keys that were not encoded.
 func (s *server) testEncoding(t *testing.T) {
-	const odd = "a%2B%20%25%01%E4"
+	const odd, encoded = "a%2B%20%25%01%E4", "a%2B+%25%01%E4"
 	s.expect(t, 200, "PUT /odd", "")
 	for _, key := range []string{odd, odd + "2/b"} {
 		s.expect(t, 200, "PUT /odd/"+key, "")
 		s.expect(t, 200, "POST /odd/"+key+"?uploads", "")
 	}
 	for _, list := range []string{"", "list-type=2&", "versions&", "uploads&"} {
-		s.expect(t, 200, "GET /odd?"+list+"encoding-type=url&delimiter=/", "").has(t, "<Key>"+odd+"</Key>",
-			"<Prefix>"+odd+"2/</Prefix>", "<Prefix></Prefix>", "<EncodingType>url</EncodingType>")
+		s.expect(t, 200, "GET /odd?"+list+"encoding-type=url&delimiter=/", "").has(t, "<Key>"+encoded+"</Key>",
+			"<Prefix>"+encoded+"2/</Prefix>", "<Prefix></Prefix>", "<EncodingType>url</EncodingType>")
 		s.expect(t, 200, "GET /odd?"+list, "").has(t, "<Key>a+ %")
 		s.expect(t, 400, "GET /odd?"+list+"encoding-type=base64", "")
 	}
+	s.expect(t, 200, "GET /odd?encoding-type=url&prefix=a%2B%20", "").has(t, "<Prefix>a+ </Prefix>", encoded)
+	s.expect(t, 200, "GET /odd?encoding-type=url&prefix=a%2B%20&list-type=2", "").has(t, "<Prefix>a%2B+</Prefix>")
 }
 
 // testErrorHeaders: status 304 had no ETag, a delete marker was not named, and a copy could end with status 304.
@@ -226,7 +228,8 @@ func (s *server) testObjectDetails(t *testing.T) {
 	s.expect(t, 501, "PUT /bkt/details?acl", "<AccessControlPolicy/>")
 	s.expect(t, 200, "GET /bkt/details?tagging", "").has(t, "<Tag><Key>"+
 		strings.Join([]string{"a", "b", "c", "d", "e"}, "</Key><Value></Value></Tag><Tag><Key>"))
-	s.expect(t, 400, "POST /bkt?delete", "<Delete>"+strings.Repeat("<Object><Key>details</Key></Object>", maxDeletes+1)+"</Delete>")
+	s.expect(t, 400, "POST /bkt?delete", nest("Delete", strings.Repeat(nest("Object/Key", "details"), 1001))).
+		has(t, "MalformedXML")
 	s.expect(t, 200, "HEAD /bkt/details", "")
 }
 
@@ -248,8 +251,11 @@ func (s *server) testPublicBucket(t *testing.T) {
 func (s *server) testErrorCodes(t *testing.T) {
 	s.expect(t, 400, "PUT /bkt/codes\nx-amz-checksum-sha256: x", "").has(t, "<Code>InvalidRequest<")
 	s.expect(t, 200, "PUT /bkt/codes", "x")
-	s.expect(t, 400, "PUT /bkt/codes?tagging", "<Tagging><TagSet>"+strings.Repeat("<Tag><Key>k</Key><Value/></Tag>", 11)+
-		"</TagSet></Tagging>").has(t, "<Code>BadRequest<")
+	var tags string
+	for i := range 11 {
+		tags += fmt.Sprintf("<Tag><Key>k%d</Key><Value/></Tag>", i)
+	}
+	s.expect(t, 400, "PUT /bkt/codes?tagging", nest("Tagging/TagSet", tags)).has(t, "<Code>BadRequest<")
 	s.expect(t, 400, "PUT /bkt?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"+
 		"<DefaultRetention><Mode>GOVERNANCE</Mode><Days>0</Days></DefaultRetention></Rule></ObjectLockConfiguration>").
 		has(t, "<Code>InvalidRetentionPeriod<")

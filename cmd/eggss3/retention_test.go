@@ -38,7 +38,7 @@ func TestRetentionRequests(t *testing.T) {
 		}
 		s.expect(t, 501, "PUT /vault/a%20b?retention"+bypass, "<Retention><Until>2101</Until></Retention>")
 		s.expect(t, 200, "PUT /vault/a%20b?retention"+bypass, empty)
-		s.expect(t, 400, "GET /vault/a%20b?retention", "").has(t, "NoSuchObjectLockConfiguration")
+		s.expect(t, 404, "GET /vault/a%20b?retention", "").has(t, "NoSuchObjectLockConfiguration")
 		s.expect(t, 200, "GET /vault/a%20b?legal-hold", "").has(t, ">ON<")
 	})
 	t.Run("other mode", func(t *testing.T) {

@@ -114,7 +114,8 @@ func (s *server) testFormsV2(t *testing.T) {
 		{403, append([]string{"x-amz-meta-a=b"}, good...)},
 		{403, good[:1]},
 		{400, good[:3]},
-		{400, append([]string{"x-ignore-a=" + strings.Repeat("a", maxFormFields)}, good...)},
+		{400, append([]string{"x-ignore-a=" + strings.Repeat("a", 20<<10)}, good...)},
+		{400, append([]string{"x-ignore-a=" + strings.Repeat("a", maxFormStart)}, good...)},
 	} {
 		if r := s.post(t, "bkt", x.fields...); r.status != x.status {
 			t.Errorf("%.40q: status %d, want %d: %s", x.fields, r.status, x.status, r.body)

@@ -2,18 +2,14 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/gofiber/fiber/v3"
 	"github.com/versity/versitygw/s3api/controllers"
-	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
 )
 
@@ -121,7 +117,7 @@ func refuseUnsupported(domain, region string) fiber.Handler {
 		if err := checkWriteHeaders(ctx, o); err != nil {
 			return err
 		}
-		return cmp.Or(checkElements(ctx, o), checkDeletes(ctx, o))
+		return checkElements(ctx, o)
 	}, nil, nil)
 }
 
@@ -204,15 +200,9 @@ func isValidHeader(name, value string) bool {
 		return strings.Trim(value, `"`) != ""
 	case transitionHeader:
 		return value == "" || slices.Contains(transitionMinimums, value)
-	case "x-amz-if-match-size":
-		_, err := strconv.ParseInt(value, 10, 64)
-		return err == nil
-	case "x-amz-if-match-last-modified-time", "x-amz-if-match-initiated-time":
-		return utils.ParsePreconditionDateHeader(value) != nil // also nil for a time in the future
 	case "x-amz-copy-source-if-modified-since", "x-amz-copy-source-if-unmodified-since":
-		_, notHTTP := time.Parse(time.RFC1123, value)
-		_, notISO := time.Parse(time.RFC3339, value)
-		return notHTTP == nil || notISO == nil
+		_, ok := parseSourceTime(value)
+		return ok
 	}
 	return true
 }

@@ -157,11 +157,12 @@ func (s *server) testRefused(t *testing.T) {
 		400: {
 			"DELETE /empty//", "PUT /bkt/a\nx-amz-copy-source:", "PUT /bkt/a\nIf-Match: \"\"",
 			"DELETE /bkt/a\nx-amz-if-match-size: three", copying + "x-amz-copy-source-if-unmodified-since: never",
-			"DELETE /bkt/a\nx-amz-if-match-last-modified-time: Fri, 01 Jan 2100 00:00:00 GMT",
+			"DELETE /bkt/a\nx-amz-if-match-last-modified-time: never",
 			"PUT /bkt/a\nx-amz-object-lock-legal-hold: ON", "PUT /bkt/a\nx-amz-checksum-crc32: AAAAAQ==",
 			"PUT /bkt/a\nx-amz-checksum-future: AAAA", "DELETE /bkt/a?versionId=", "DELETE /bkt/a?tagging&versionId",
 			"DELETE //\nHost: empty.s3.test", "DELETE /%2F\nHost: empty.s3.test",
 		},
+		412: {"DELETE /bkt/a\nx-amz-if-match-last-modified-time: Fri, 01 Jan 2100 00:00:00 GMT"},
 		403: {"PUT /bkt/a\nx-amz-expected-bucket-owner: bob", copying + "x-amz-source-expected-bucket-owner: bob"},
 	} {
 		for _, request := range requests {

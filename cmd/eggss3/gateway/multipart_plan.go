@@ -64,7 +64,7 @@ func planOf(u *upload, parts []part, in *s3.CompleteMultipartUploadInput) (*plan
 		return nil, s3err.GetIncorrectMpObjectSizeErr(size, *want)
 	}
 	var err error
-	if what.ETag, err = backend.ComputeMultipartETagFromPartETags(asked); err != nil {
+	if what.ETag, err = backend.ComputeMultipartETagFromPartETags(u.id, asked); err != nil {
 		return nil, err
 	}
 	what.ETag = strings.Trim(what.ETag, `"`)
@@ -146,7 +146,7 @@ func checkWholeSum(u *upload, what *plan, in *s3.CompleteMultipartUploadInput) e
 
 // fits reports whether a request asks for the same parts as the one that made the plan.
 func (w *plan) fits(parts []types.CompletedPart) bool {
-	etag, err := backend.ComputeMultipartETagFromPartETags(parts)
+	etag, err := backend.ComputeMultipartETagFromPartETags("", parts)
 	if err != nil || len(parts) != len(w.Parts) || strings.Trim(etag, `"`) != w.ETag {
 		return false
 	}

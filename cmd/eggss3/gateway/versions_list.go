@@ -187,7 +187,7 @@ func (g *Gateway) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersi
 		v := &page.versions[i]
 		when := v.at.Std()
 		if v.deleted() {
-			out.DeleteMarkers = append(out.DeleteMarkers, types.DeleteMarkerEntry{
+			out.DeleteMarkers = append(out.DeleteMarkers, s3response.DeleteMarkerEntry{
 				Key: &v.key, VersionId: &v.id, IsLatest: &v.latest, LastModified: &when, Owner: owner,
 			})
 			continue

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
 )
 
@@ -23,7 +24,8 @@ var errTimeout = s3err.APIError{
 
 // body is the body of a request. It remembers its end: a chunked stream would read on into the next request.
 type body struct {
-	stream io.Reader
+	ctx    *fasthttp.RequestCtx
+	stream io.Reader // nil until the first read
 	ended  bool
 	failed error // what follows cannot be told from the next request
 }
@@ -34,6 +36,9 @@ func (b *body) Read(p []byte) (int, error) {
 	}
 	if b.failed != nil {
 		return 0, b.failed
+	}
+	if b.stream == nil {
+		b.stream = streamOf(b.ctx)
 	}
 	n, err := b.stream.Read(p)
 	b.ended = errors.Is(err, io.EOF)
@@ -46,9 +51,19 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// streamOf returns versitygw's wrapper of a request's stream, if it has one. versitygw drains the stream unless the
+// wrapper has seen its end, and would wait for a further chunk.
+func streamOf(ctx *fasthttp.RequestCtx) io.Reader {
+	if tracked, ok := ctx.UserValue(string(utils.ContextKeyBodyStream)).(io.Reader); ok {
+		return tracked
+	}
+	return ctx.RequestBodyStream()
+}
+
 // drain reads what the handler has left of the body, or else has the connection closed after the response. Even a
 // successful upload leaves the last HTTP chunk, which follows the trailer of the aws-chunked encoding.
-func (b *body) drain(ctx *fasthttp.RequestCtx) {
+func (b *body) drain() {
+	ctx := b.ctx
 	if b.ended || ctx.RequestBodyStream() == nil { // nil: the handler has read it into memory
 		return
 	}

@@ -68,10 +68,10 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx, next fasthttp.RequestHandler) 
 	if acceptsInterim(&ctx.Request.Header, expects) {
 		defer sendInterim(ctx.Conn())()
 	}
-	if stream := ctx.RequestBodyStream(); stream != nil {
-		b := &body{stream: stream}
+	if ctx.RequestBodyStream() != nil {
+		b := &body{ctx: ctx}
 		ctx.SetUserValue(string(utils.ContextKeyBodyReader), b)
-		defer b.drain(ctx)
+		defer b.drain()
 	}
 	next(ctx)
 }
