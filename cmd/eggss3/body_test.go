@@ -66,10 +66,8 @@ func TestHashOfBodies(t *testing.T) {
 				"<AllowedOrigin>*</AllowedOrigin></CORSRule></CORSConfiguration>"},
 			{request: "PUT /bkt?lifecycle", body: "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/>" +
 				"<Expiration><Days>9</Days></Expiration></Rule></LifecycleConfiguration>"},
-			{request: "PUT /bkt?object-lock",
-				body: "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"},
-			{"PUT /bkt?ownershipControls",
-				"<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>", 900},
+			{request: "PUT /bkt?object-lock", body: nest("ObjectLockConfiguration/ObjectLockEnabled", "Enabled")},
+			{"PUT /bkt?ownershipControls", nest("OwnershipControls/Rule/ObjectOwnership", "ObjectWriter"), 900},
 			{"PUT /bkt?policy", policyOf("Allow ann GetObject bkt/*"), 10 << 10},
 			{request: "PUT /bkt?tagging", body: tags},
 			{"PUT /bkt?versioning", enableVersions, 900},

@@ -77,7 +77,8 @@ func (f *form) preview(fiber.Ctx) error {
 			fields = append(fields, n)
 		} else if is || name == "file" { // as versitygw recognizes the file
 			f.filename = file[strings.LastIndexAny(file, `/\`)+1:]
-			f.file = &formFile{fields: n}
+			_, err := io.ReadFull(p, make([]byte, 1))
+			f.file = &formFile{fields: n, empty: err == io.EOF}
 			break
 		}
 	}
@@ -137,9 +138,7 @@ func (f *form) authenticate(ctx fiber.Ctx) error {
 	delete(fields, "signature")
 	utils.ContextKeyAccount.Set(ctx, account)
 	utils.ContextKeyAuthenticated.Set(ctx, true)
-	utils.ContextKeyObjectPostResult.Set(ctx, middlewares.PostObjectResult{
-		Fields: fields, FileRdr: parsed.FileRdr, ProposedSize: parsed.ProposedSize,
-	})
+	utils.ContextKeyObjectPostResult.Set(ctx, middlewares.PostObjectResult{Fields: fields}) // useFile adds the file
 	return nil
 }
 

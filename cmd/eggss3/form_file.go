@@ -24,6 +24,7 @@ type formFile struct {
 	parts  *multipart.Reader // of the whole form
 	fields int               // the number of unread parts before the file
 	file   io.Reader         // nil until the first read
+	empty  bool
 	length int64
 	err    error
 }
@@ -34,9 +35,10 @@ func (f *form) useFile(ctx fiber.Ctx) error {
 		return s3err.GetAPIError(s3err.ErrMalformedPOSTRequest)
 	}
 	parsed := utils.ContextKeyObjectPostResult.Get(ctx).(middlewares.PostObjectResult)
-	parsed.FileRdr = f.file
-	if parsed.ProposedSize > 0 { // it is a limit, and too low if a line of the file begins like the boundary
-		parsed.ProposedSize = int64(f.request.Header.ContentLength())
+	// The size is a limit. versitygw's is too low if a line of the file begins like the boundary.
+	parsed.FileRdr, parsed.ProposedSize = f.file, int64(f.request.Header.ContentLength())
+	if f.file.empty { // as that of a directory has to be
+		parsed.ProposedSize = 0
 	}
 	utils.ContextKeyObjectPostResult.Set(ctx, parsed)
 	return nil

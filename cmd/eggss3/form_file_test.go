@@ -67,6 +67,9 @@ func TestFormsV4(t *testing.T) {
 		{0, 50, 30, 400}, {0, 90000, 30, 400}, {0, 90000, 6, 400},
 	} {
 		key, date := fmt.Sprint("form", i), time.Now().Add(-x.age).UTC().Format("20060102T150405Z")
+		if x.size == 0 {
+			key += "/"
+		}
 		scope := []string{date[:8], "us-east-1", "s3", "aws4_request"}
 		fields := map[string]string{
 			"key": key, "x-amz-algorithm": "AWS4-HMAC-SHA256", "x-amz-date": date,

@@ -84,7 +84,8 @@ func TestPathsAsSent(t *testing.T) {
 	}
 	for _, key := range []string{"a//b", "/b", "a/../b", "./b", "a/./b", "a/..", "../bkt/b", "../../bkt/b", "."} {
 		for _, request := range []string{
-			"PUT /bkt/KEY", "PUT /bkt/KEY\nx-amz-copy-source: bkt/A", "PUT /KEY\nHost: bkt.s3.test", "POST /bkt/KEY?uploads",
+			"PUT /bkt/KEY", "PUT /bkt/KEY\nx-amz-copy-source: bkt/A", "PUT /KEY\nHost: bkt.s3.test",
+			"POST /bkt/KEY?uploads",
 		} {
 			s.expect(t, 400, strings.Replace(request, "KEY", key, 1), "")
 		}
