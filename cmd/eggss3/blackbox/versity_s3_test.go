@@ -73,8 +73,9 @@ func TestVersity(t *testing.T) {
 	}
 	var mu sync.Mutex
 	run := func(name string, g *gate) {
-		err := tests[name](integration.NewS3Conf(integration.WithAccess(access), integration.WithSecret(secret),
-			integration.WithRegion(region), integration.WithEndpoint(g.url()), integration.WithVersioningEnabled()))
+		conf := integration.NewS3Conf(integration.WithAccess(access), integration.WithSecret(secret),
+			integration.WithRegion(region), integration.WithEndpoint(g.url()), integration.WithVersioningEnabled())
+		err := runSafely(tests[name], conf)
 		mu.Lock()
 		defer mu.Unlock()
 		switch _, fails := expected[name]; {
@@ -99,6 +100,17 @@ func TestVersity(t *testing.T) {
 	for name := range expected {
 		t.Errorf("%s is listed, and there is no such test", name)
 	}
+}
+
+// runSafely turns a panic into a failure. Some tests panic at an unexpected response, which would leave the cluster
+// running.
+func runSafely(test func(*integration.S3Conf) error, conf *integration.S3Conf) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v", p)
+		}
+	}()
+	return test(conf)
 }
 
 // readExpected reads the names of the tests that fail, and the beginnings of those that are not run. A line that begins
