@@ -46,7 +46,7 @@ func TestRandomMounts(t *testing.T) {
 		return
 	}
 	c := newSharedCluster(t)
-	for seed := range seed.Runs(t, 12) {
+	for seed := range seed.Runs(t, 12, 526494) {
 		for _, w := range sharedWorkloads {
 			c.check(w, seed)
 		}

@@ -28,8 +28,12 @@ const (
 	logMarkRenewal = 10 * time.Minute
 )
 
-// asksForLines reports whether a request is a read-only descriptor's, for whatever follows the end of the file.
-func asksForLines(q writelease.Request) bool { return q.ReadOnly && q.End == writelease.End }
+// endOfLines ends the request of an open for the lines. That tells it from a read to the end of the file, which must
+// get its lease: descriptors for reading and writing use the same pages.
+const endOfLines = writelease.End - 1
+
+// asksForLines reports whether a request is that of catchUpToLines.
+func asksForLines(q writelease.Request) bool { return q.ReadOnly && q.End == endOfLines }
 
 // isMarkedWithin reports whether a version is a log that has changed within some time.
 func isMarkedWithin(version *client.Attr, age time.Duration) bool {
@@ -79,7 +83,7 @@ func (f *file) catchUpToLines(ctx context.Context, uid uint32) error {
 	}
 	f.io.RLock()
 	target := registration.LeaseTarget{Kind: writelease.Changeable, Dir: at.dir, Name: at.name, File: c.identity()}
-	q := writelease.Request{Mode: writelease.Read, Start: f.body.Size(), End: writelease.End, UID: uid, ReadOnly: true}
+	q := writelease.Request{Mode: writelease.Read, Start: f.body.Size(), End: endOfLines, UID: uid, ReadOnly: true}
 	f.io.RUnlock()
 	f.fs.askHolders(ctx, target, q, maxLogWait)
 	if err := f.catchUpToOpen(ctx); err != nil || !f.hasWriters() || f.isMapped() {

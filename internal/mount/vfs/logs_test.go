@@ -79,6 +79,28 @@ func TestReaderGetsLinesOfRedirection(t *testing.T) {
 	})
 }
 
+// TestReadToTheEndGetsItsLease: it was refused like the open of a log, so the kernel cached pages without a lease. A
+// descriptor for reading and writing then missed another mount's writes.
+func TestReadToTheEndGetsItsLease(t *testing.T) {
+	for _, synced := range []bool{false, true} {
+		runChangeable(t, func(m *testFS) {
+			m.putElsewhere("f", "old text")
+			other := m.second()
+			other.open("f", unix.O_RDWR)
+			h := m.open("f", unix.O_RDWR)
+			m.writeAt(h, 4, "line")
+			if synced {
+				m.ok(h.Fsync())
+			}
+			reader := other.open("f", unix.O_RDONLY)
+			other.reads(reader, "old line")
+			if reader.inode.pages.Stale() {
+				t.Errorf("synced %v: the pages have no lease", synced)
+			}
+		})
+	}
+}
+
 // TestReaderPublishesNoCopy: a copy over a log stays invisible, however it has opened the file.
 func TestReaderPublishesNoCopy(t *testing.T) {
 	for _, flags := range []uint32{unix.O_WRONLY | unix.O_TRUNC, unix.O_WRONLY, unix.O_RDWR} {
