@@ -144,10 +144,15 @@ func checkWholeSum(u *upload, what *plan, in *s3.CompleteMultipartUploadInput) e
 	return nil
 }
 
+// hasETag reports whether an object of some parts has an ETag, with or without quotes.
+func hasETag(parts []types.CompletedPart, etag string) bool {
+	whole, err := backend.ComputeMultipartETagFromPartETags("", parts)
+	return err == nil && strings.Trim(whole, `"`) == strings.Trim(etag, `"`)
+}
+
 // fits reports whether a request asks for the same parts as the one that made the plan.
 func (w *plan) fits(parts []types.CompletedPart) bool {
-	etag, err := backend.ComputeMultipartETagFromPartETags("", parts)
-	if err != nil || len(parts) != len(w.Parts) || strings.Trim(etag, `"`) != w.ETag {
+	if len(parts) != len(w.Parts) || !hasETag(parts, w.ETag) {
 		return false
 	}
 	for i, p := range parts {

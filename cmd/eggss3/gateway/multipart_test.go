@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -317,6 +318,19 @@ func TestCompleteTwice(t *testing.T) {
 		if _, body := u.object("/bkt/" + key); body != "onetwo" {
 			t.Errorf("%q", body)
 		}
+	}
+}
+
+// TestCompleteAgainWithOtherParts: that reported success, although the object had the parts of the first request.
+func TestCompleteAgainWithOtherParts(t *testing.T) {
+	u := newUploads(t)
+	in := u.small("a", "one", "two")
+	_, _, err := u.CompleteMultipartUpload(u.ctx, in)
+	require.NoError(t, err)
+	in.MultipartUpload.Parts = in.MultipartUpload.Parts[:1]
+	_, _, err = u.CompleteMultipartUpload(u.ctx, in)
+	if known, ok := errors.AsType[s3err.S3Error](err); !ok || known.StatusCode() != http.StatusNotFound {
+		t.Errorf("got %v, want NoSuchUpload", err)
 	}
 }
 
