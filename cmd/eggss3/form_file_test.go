@@ -63,8 +63,14 @@ func TestFormsV4(t *testing.T) {
 		age               time.Duration
 		size, cut, status int
 	}{
-		{0, 0, 0, 204}, {0, 5, 0, 204}, {time.Minute, 100000, 0, 204}, {2 * time.Hour, 5, 0, 403}, {0, 100001, 0, 400},
-		{0, 50, 30, 400}, {0, 90000, 30, 400}, {0, 90000, 6, 400},
+		{0, 0, 0, 204},
+		{0, 5, 0, 204},
+		{time.Minute, 100000, 0, 204},
+		{2 * time.Hour, 5, 0, 403},
+		{0, 100001, 0, 400},
+		{0, 50, 30, 400},
+		{0, 90000, 30, 400},
+		{0, 90000, 6, 400},
 	} {
 		key, date := fmt.Sprint("form", i), time.Now().Add(-x.age).UTC().Format("20060102T150405Z")
 		if x.size == 0 {
