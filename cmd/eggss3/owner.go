@@ -52,7 +52,8 @@ func (b backend) GetBucketPolicy(ctx context.Context, bucket string) ([]byte, er
 	}
 	access := accountOf(ctx).Access
 	text, err := b.PolicyFor(ctx, bucket, access, onlyKey(ctx, bucket))
-	if access == "" || !hasPerson(ctx) || err != nil && !isNoPolicy(err) {
+	unreadable := err != nil && !isNoPolicy(err)
+	if access == "" || !hasPerson(ctx) || unreadable {
 		return text, err
 	}
 	acl, failed := b.bucketACL(ctx, bucket)
