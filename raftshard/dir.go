@@ -248,7 +248,15 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 	*stored, d.Left = encode(own), 0
 	d.setCtime(a.now)
 	a.dirs.touch(a.tx, id)
+	if a.version() >= wire.UnusedDirVersion && !id.IsAnchor() && d.isUnused() {
+		return &wire.Result{Result: &wire.Result_Unused{Unused: &wire.Empty{}}}, nil
+	}
 	return nil, nil
+}
+
+// isUnused reports whether a directory has never had an entry, so that nothing else inherits its policies.
+func (d *DirectoryRecord) isUnused() bool {
+	return d.Entries == 0 && d.Snapshots == 0 && d.ExpiredUntil == 0 && d.ErasedUntil == 0
 }
 
 // knowsHomes reports whether all replicas know the policy shards: see knowsVersions.

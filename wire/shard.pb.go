@@ -1993,6 +1993,7 @@ type Result struct {
 	//	*Result_Renamed
 	//	*Result_FileAttrs
 	//	*Result_ReadsNoted
+	//	*Result_Unused
 	Result        isResult_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2215,6 +2216,15 @@ func (x *Result) GetReadsNoted() *ReadsNoted {
 	return nil
 }
 
+func (x *Result) GetUnused() *Empty {
+	if x != nil {
+		if x, ok := x.Result.(*Result_Unused); ok {
+			return x.Unused
+		}
+	}
+	return nil
+}
+
 type isResult_Result interface {
 	isResult_Result()
 }
@@ -2299,6 +2309,10 @@ type Result_ReadsNoted struct {
 	ReadsNoted *ReadsNoted `protobuf:"bytes,67,opt,name=reads_noted,json=readsNoted,proto3,oneof"` // since version 22
 }
 
+type Result_Unused struct {
+	Unused *Empty `protobuf:"bytes,68,opt,name=unused,proto3,oneof"` // of a SetPolicy, if its directory has never had an entry. Since version 32
+}
+
 func (*Result_SessionOpened) isResult_Result() {}
 
 func (*Result_IdsLeased) isResult_Result() {}
@@ -2338,6 +2352,8 @@ func (*Result_Renamed) isResult_Result() {}
 func (*Result_FileAttrs) isResult_Result() {}
 
 func (*Result_ReadsNoted) isResult_Result() {}
+
+func (*Result_Unused) isResult_Result() {}
 
 type Empty struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -15555,7 +15571,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vmark_erased\x18g \x01(\v2\x15.eggs.wire.MarkErasedH\x00R\n" +
 	"markErased\x12&\n" +
 	"\x05actor\x18` \x01(\v2\x10.eggs.wire.ActorR\x05actorB\x06\n" +
-	"\x04verb\"\xee\b\n" +
+	"\x04verb\"\x9a\t\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
 	"\n" +
@@ -15581,7 +15597,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"file_attrs\x18B \x01(\v2\x14.eggs.wire.FileAttrsH\x00R\tfileAttrs\x128\n" +
 	"\vreads_noted\x18C \x01(\v2\x15.eggs.wire.ReadsNotedH\x00R\n" +
-	"readsNotedB\b\n" +
+	"readsNoted\x12*\n" +
+	"\x06unused\x18D \x01(\v2\x10.eggs.wire.EmptyH\x00R\x06unusedB\b\n" +
 	"\x06result\"\a\n" +
 	"\x05Empty\"%\n" +
 	"\vOpenSession\x12\x16\n" +
@@ -17004,173 +17021,174 @@ var file_wire_shard_proto_depIdxs = []int32{
 	69,  // 118: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
 	28,  // 119: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
 	61,  // 120: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
-	188, // 121: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	189, // 122: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	188, // 123: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 124: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	189, // 125: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	190, // 126: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	191, // 127: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
-	28,  // 128: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
-	100, // 129: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
-	192, // 130: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
-	28,  // 131: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
-	28,  // 132: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
-	29,  // 133: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
-	29,  // 134: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
-	28,  // 135: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
-	193, // 136: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	36,  // 137: eggs.wire.AddLink.source:type_name -> eggs.wire.AnchorFile
-	39,  // 138: eggs.wire.Stub.effect:type_name -> eggs.wire.LinkEffect
-	44,  // 139: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	44,  // 140: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	44,  // 141: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	44,  // 142: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	52,  // 143: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	194, // 144: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	193, // 145: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	36,  // 146: eggs.wire.MakeStub.source:type_name -> eggs.wire.AnchorFile
-	36,  // 147: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	38,  // 148: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	44,  // 149: eggs.wire.SettleStub.place:type_name -> eggs.wire.Link
-	30,  // 150: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
-	30,  // 151: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
-	193, // 152: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	190, // 153: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	72,  // 154: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	72,  // 155: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	195, // 156: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	72,  // 157: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	190, // 158: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	190, // 159: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	195, // 160: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	188, // 161: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	189, // 162: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	189, // 163: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
-	195, // 164: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 165: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	196, // 166: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	197, // 167: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	198, // 168: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	193, // 169: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	100, // 170: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	197, // 171: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	190, // 172: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	199, // 173: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	197, // 174: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	199, // 175: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	197, // 176: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	195, // 177: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	116, // 178: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	118, // 179: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	120, // 180: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	124, // 181: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	129, // 182: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	132, // 183: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	135, // 184: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	137, // 185: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	166, // 186: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	168, // 187: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	141, // 188: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	144, // 189: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	145, // 190: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	157, // 191: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	122, // 192: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	161, // 193: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	165, // 194: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	200, // 195: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	201, // 196: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	159, // 197: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	139, // 198: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	125, // 199: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	154, // 200: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	156, // 201: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	202, // 202: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	49,  // 203: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	50,  // 204: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	151, // 205: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
-	163, // 206: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
-	150, // 207: eggs.wire.ShardQuery.compare_versions:type_name -> eggs.wire.VersionPairs
-	174, // 208: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	176, // 209: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	117, // 210: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	119, // 211: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	121, // 212: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	128, // 213: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	131, // 214: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	134, // 215: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	136, // 216: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	138, // 217: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	167, // 218: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	170, // 219: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	142, // 220: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	147, // 221: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	158, // 222: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	123, // 223: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	162, // 224: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	142, // 225: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	186, // 226: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	203, // 227: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	160, // 228: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	140, // 229: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	127, // 230: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	155, // 231: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	204, // 232: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	205, // 233: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	51,  // 234: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	51,  // 235: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	152, // 236: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
-	164, // 237: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
-	150, // 238: eggs.wire.ShardAnswer.compare_versions:type_name -> eggs.wire.VersionPairs
-	178, // 239: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	128, // 240: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	190, // 241: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	178, // 242: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	123, // 243: eggs.wire.Attrs.leased:type_name -> eggs.wire.Browsed
-	117, // 244: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	178, // 245: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	117, // 246: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 247: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	206, // 248: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	126, // 249: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	178, // 250: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	207, // 251: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	188, // 252: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	128, // 253: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	130, // 254: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	40,  // 255: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	130, // 256: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
-	130, // 257: eggs.wire.TransientFiles.idle:type_name -> eggs.wire.TransientFile
-	190, // 258: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	199, // 259: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	184, // 260: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	133, // 261: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	178, // 262: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	178, // 263: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	178, // 264: eggs.wire.Dirs.near_limit:type_name -> eggs.wire.Attr
-	143, // 265: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	143, // 266: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	197, // 267: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	146, // 268: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	44,  // 269: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	148, // 270: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
-	149, // 271: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
-	149, // 272: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
-	153, // 273: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
-	158, // 274: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	208, // 275: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 276: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	91,  // 277: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	169, // 278: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 279: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	172, // 280: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	173, // 281: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	176, // 282: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	283, // [283:283] is the sub-list for method output_type
-	283, // [283:283] is the sub-list for method input_type
-	283, // [283:283] is the sub-list for extension type_name
-	283, // [283:283] is the sub-list for extension extendee
-	0,   // [0:283] is the sub-list for field type_name
+	8,   // 121: eggs.wire.Result.unused:type_name -> eggs.wire.Empty
+	188, // 122: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	189, // 123: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	188, // 124: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 125: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	189, // 126: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	190, // 127: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	191, // 128: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	28,  // 129: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
+	100, // 130: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
+	192, // 131: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	28,  // 132: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
+	28,  // 133: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
+	29,  // 134: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
+	29,  // 135: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
+	28,  // 136: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
+	193, // 137: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	36,  // 138: eggs.wire.AddLink.source:type_name -> eggs.wire.AnchorFile
+	39,  // 139: eggs.wire.Stub.effect:type_name -> eggs.wire.LinkEffect
+	44,  // 140: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	44,  // 141: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	44,  // 142: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	44,  // 143: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	52,  // 144: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	194, // 145: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	193, // 146: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	36,  // 147: eggs.wire.MakeStub.source:type_name -> eggs.wire.AnchorFile
+	36,  // 148: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	38,  // 149: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	44,  // 150: eggs.wire.SettleStub.place:type_name -> eggs.wire.Link
+	30,  // 151: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
+	30,  // 152: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
+	193, // 153: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	190, // 154: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	72,  // 155: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	72,  // 156: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	195, // 157: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	72,  // 158: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	190, // 159: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	190, // 160: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	195, // 161: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	188, // 162: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	189, // 163: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	189, // 164: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
+	195, // 165: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 166: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	196, // 167: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	197, // 168: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	198, // 169: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	193, // 170: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	100, // 171: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	197, // 172: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	190, // 173: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	199, // 174: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	197, // 175: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	199, // 176: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	197, // 177: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	195, // 178: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	116, // 179: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	118, // 180: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	120, // 181: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	124, // 182: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	129, // 183: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	132, // 184: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	135, // 185: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	137, // 186: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	166, // 187: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	168, // 188: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	141, // 189: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	144, // 190: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	145, // 191: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	157, // 192: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	122, // 193: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	161, // 194: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	165, // 195: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	200, // 196: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	201, // 197: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	159, // 198: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	139, // 199: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	125, // 200: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	154, // 201: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	156, // 202: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	202, // 203: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	49,  // 204: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	50,  // 205: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	151, // 206: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
+	163, // 207: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
+	150, // 208: eggs.wire.ShardQuery.compare_versions:type_name -> eggs.wire.VersionPairs
+	174, // 209: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	176, // 210: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	117, // 211: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	119, // 212: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	121, // 213: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	128, // 214: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	131, // 215: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	134, // 216: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	136, // 217: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	138, // 218: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	167, // 219: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	170, // 220: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	142, // 221: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	147, // 222: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	158, // 223: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	123, // 224: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	162, // 225: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	142, // 226: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	186, // 227: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	203, // 228: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	160, // 229: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	140, // 230: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	127, // 231: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	155, // 232: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	204, // 233: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	205, // 234: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	51,  // 235: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	51,  // 236: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	152, // 237: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
+	164, // 238: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
+	150, // 239: eggs.wire.ShardAnswer.compare_versions:type_name -> eggs.wire.VersionPairs
+	178, // 240: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	128, // 241: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	190, // 242: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	178, // 243: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	123, // 244: eggs.wire.Attrs.leased:type_name -> eggs.wire.Browsed
+	117, // 245: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	178, // 246: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	117, // 247: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 248: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	206, // 249: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	126, // 250: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	178, // 251: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	207, // 252: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	188, // 253: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	128, // 254: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	130, // 255: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	40,  // 256: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	130, // 257: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
+	130, // 258: eggs.wire.TransientFiles.idle:type_name -> eggs.wire.TransientFile
+	190, // 259: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	199, // 260: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	184, // 261: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	133, // 262: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	178, // 263: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	178, // 264: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	178, // 265: eggs.wire.Dirs.near_limit:type_name -> eggs.wire.Attr
+	143, // 266: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	143, // 267: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	197, // 268: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	146, // 269: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	44,  // 270: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	148, // 271: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
+	149, // 272: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
+	149, // 273: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
+	153, // 274: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	158, // 275: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	208, // 276: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 277: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	91,  // 278: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	169, // 279: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 280: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	172, // 281: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	173, // 282: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	176, // 283: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	284, // [284:284] is the sub-list for method output_type
+	284, // [284:284] is the sub-list for method input_type
+	284, // [284:284] is the sub-list for extension type_name
+	284, // [284:284] is the sub-list for extension extendee
+	0,   // [0:284] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -17291,6 +17309,7 @@ func file_wire_shard_proto_init() {
 		(*Result_Renamed)(nil),
 		(*Result_FileAttrs)(nil),
 		(*Result_ReadsNoted)(nil),
+		(*Result_Unused)(nil),
 	}
 	file_wire_shard_proto_msgTypes[112].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),

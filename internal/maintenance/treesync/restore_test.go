@@ -15,6 +15,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/testtree"
+	"eggsfs/wire"
 )
 
 func (s *site) setTags(dir eggs.InodeID, tags ...string) {
@@ -23,6 +24,29 @@ func (s *site) setTags(dir eggs.InodeID, tags ...string) {
 	require.NoError(s, err)
 	p.Quota = limits.Over(nil)
 	require.NoError(s, s.c.SetPolicy(s.Context(), dir, p, cleared))
+}
+
+// TestRestoredPoliciesCostNoRescan: each restored directory with a retention made all garbage collectors revisit every
+// directory of the cluster that retains anything.
+func TestRestoredPoliciesCostNoRescan(t *testing.T) {
+	onSite(t, func(s *site) {
+		lastNotice := func() int64 {
+			ans, err := s.c.QueryCDC(s.Context(), &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+			require.NoError(s, err)
+			return ans.GetFacts().GetPolicies()
+		}
+		dir := memcluster.Mkdir(s, s.c, s.root, "d")
+		s.put(dir, "f", "text", plain)
+		s.setTags(dir, "snapshot=7d")
+		old, before := s.snapshot(), lastNotice()
+		require.NoError(s, s.c.Unlink(s.Context(), dir, "f", 0))
+		require.NoError(s, s.c.Rmdir(s.Context(), s.root, "d"))
+		_, failures := s.restore(old)
+		s.expect("failures", failures)
+		if s.attr("d").Policies.GetSnapshot() == nil || before == 0 || lastNotice() != before {
+			s.Errorf("policies %v; the collectors' notice was %d, and is %d", s.attr("d").Policies, before, lastNotice())
+		}
+	})
 }
 
 func (s *site) attr(p string) *client.Attr {
