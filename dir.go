@@ -3,6 +3,7 @@ package eggsfs
 import (
 	"io"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -31,6 +32,10 @@ type dir struct {
 }
 
 var _ fs.ReadDirFile = (*dir)(nil)
+
+func newDir(f *FS, name string, a client.Attr) *dir {
+	return &dir{f: f, info: info{path.Base(name), a}, path: name}
+}
 
 // Stat describes the directory as it was when it was opened.
 func (d *dir) Stat() (fs.FileInfo, error) { return &d.info, nil }
@@ -103,6 +108,9 @@ func (p *page) attr(i int) (client.Attr, error) {
 	defer p.mu.Unlock()
 	if p.attrs == nil {
 		attrs, err := p.f.c.StatMany(p.f.ctx, p.ids)
+		if err == nil {
+			err = client.RefreshUsage(p.f.ctx, p.f.c, attrs)
+		}
 		if err != nil {
 			return client.Attr{}, err
 		}

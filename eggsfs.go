@@ -19,6 +19,12 @@
 // once when [Writer.Close] returns. Whoever is reading the old content goes on reading that, and [FS.At] shows it for
 // as long as the cluster keeps it. [FS.MakeSnapshot] retains a whole tree under a name, for [FS.AtSnapshot].
 //
+// # Caching
+//
+// After a few calls an FS caches directories, as a mount does. Leases keep that cache consistent: every call sees all
+// changes that have returned on any machine. [FS.Close] releases them. If a program exits or stops without it, the next
+// change in a directory that it has just used waits for at most 0.3 s.
+//
 // # Errors
 //
 // Errors are those of package os: an [*fs.PathError] or [*os.LinkError], for which errors.Is(err, [fs.ErrNotExist]) and
@@ -73,7 +79,7 @@ func (c Config) Open(ctx context.Context, address string) (*FS, error) {
 		}
 	}
 	cl, err := client.Open(ctx, client.Config{
-		Addrs: addrs, KeyFile: c.KeyFile, Timeout: c.Timeout, Logger: c.Logger, NoAtime: c.NoAtime,
+		Addrs: addrs, KeyFile: c.KeyFile, Timeout: c.Timeout, Logger: c.Logger, NoAtime: c.NoAtime, LeaseOnDemand: true,
 	})
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("%w: %w", ctx.Err(), err)
@@ -132,7 +138,7 @@ func (f *FS) Sub(dir string) (fs.FS, error) {
 // Stat describes a file or directory. Its Sys is a *[client.Attr], which has the number of hard links, and the inode
 // number by which two names of one file can be recognized.
 func (f *FS) Stat(name string) (fs.FileInfo, error) {
-	a, err := f.find(name, true)
+	a, err := f.describe(name, true)
 	if err != nil {
 		return nil, f.fail("stat", name, err)
 	}
@@ -141,7 +147,7 @@ func (f *FS) Stat(name string) (fs.FileInfo, error) {
 
 // Lstat describes a file or directory. If it is a symlink, Lstat describes the symlink, and not its target.
 func (f *FS) Lstat(name string) (fs.FileInfo, error) {
-	a, err := f.find(name, false)
+	a, err := f.describe(name, false)
 	if err != nil {
 		return nil, f.fail("lstat", name, err)
 	}
@@ -163,12 +169,12 @@ func (f *FS) ReadLink(name string) (string, error) {
 // Open opens a file or directory for reading. A file is also an [io.ReaderAt] and an [io.Seeker]. A directory is an
 // [fs.ReadDirFile]; its ReadDir(n) lists directories that are too large for memory.
 func (f *FS) Open(name string) (fs.File, error) {
-	a, err := f.find(name, true)
+	a, err := f.describe(name, true)
 	if err != nil {
 		return nil, f.fail("open", name, err)
 	}
 	if a.ID.IsDir() {
-		return &dir{f: f, info: info{path.Base(name), a}, path: name}, nil
+		return newDir(f, name, a), nil
 	}
 	r, err := f.c.Open(f.ctx, a.ID)
 	if err != nil {
@@ -198,14 +204,12 @@ func (f *FS) ReadFile(name string) ([]byte, error) {
 
 // ReadDir lists a directory, sorted by name.
 func (f *FS) ReadDir(name string) ([]fs.DirEntry, error) {
-	file, err := f.Open(name)
+	a, err := f.find(name, true)
 	if err != nil {
-		return nil, err
+		return nil, f.fail("open", name, err)
 	}
-	defer file.Close()
-	d, ok := file.(*dir)
-	if !ok {
+	if !a.ID.IsDir() {
 		return nil, f.fail("readdir", name, eggs.NotDir)
 	}
-	return d.ReadDir(-1)
+	return newDir(f, name, a).ReadDir(-1)
 }

@@ -22,10 +22,13 @@ import (
 	"eggsfs/wire"
 )
 
+// asOpened are the options of the client that eggsfs.Open makes.
+var asOpened = client.Options{LeaseOnDemand: true}
+
 // cluster returns the file system of a cluster that ends with the test.
 func cluster(t *testing.T) (*eggsfs.FS, *client.Client) {
 	t.Helper()
-	c := memcluster.New(t, memcluster.Config{}).Client()
+	c := memcluster.New(t, memcluster.Config{}).ClientWith(asOpened)
 	return eggsfs.New(c), c
 }
 

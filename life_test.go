@@ -47,7 +47,7 @@ func TestAbort(t *testing.T) {
 // TestContext: a call that waits for a cluster that does not answer ends with its context, and says so.
 func TestContext(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
-	fsys := eggsfs.New(w.Client())
+	fsys := eggsfs.New(w.ClientWith(asOpened))
 	must(t, fsys.WriteFile("f", make([]byte, 1<<20), 0o644))
 	for say, call := range map[string]func(f *eggsfs.FS) error{
 		"Stat":   func(f *eggsfs.FS) error { return second(f.Stat("f")) },
@@ -114,7 +114,7 @@ func TestClosed(t *testing.T) {
 // gone: they may come back with their disks.
 func TestDamagedFileExists(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
-	fsys := eggsfs.New(w.Client())
+	fsys := eggsfs.New(w.ClientWith(asOpened))
 	must(t, fsys.WriteFile("f", make([]byte, 1<<20), 0o644))
 	for _, d := range w.Disks() {
 		d.Fail(eggs.E("blockd.Get", eggs.NotExist, "no such block"))

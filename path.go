@@ -41,6 +41,15 @@ func (f *FS) find(name string, follow bool) (client.Attr, error) {
 	return f.findAt(f.full(name), follow)
 }
 
+// describe is find for attributes that the caller of this package sees.
+func (f *FS) describe(name string, follow bool) (client.Attr, error) {
+	a, err := f.find(name, follow)
+	if err != nil {
+		return a, err
+	}
+	return client.WithFreshUsage(f.ctx, f.c, a)
+}
+
 // findAt is find for a path from the cluster's root, which may have "..".
 func (f *FS) findAt(at string, follow bool) (client.Attr, error) {
 	next := at
@@ -123,6 +132,7 @@ func (f *FS) eval(link string) (string, error) {
 		return snapshot.RealPath(f.ctx, strings.TrimSuffix(at, "/")+"/"+strings.TrimPrefix(link, "/"))
 	}
 	todo := strings.Split(link, "/")
+	var ids []eggs.InodeID // of the last parts of at, as far as they are known
 	for len(todo) > 0 {
 		part := todo[0]
 		todo = todo[1:]
@@ -133,26 +143,40 @@ func (f *FS) eval(link string) (string, error) {
 			continue
 		case part == "..":
 			at = path.Dir(at)
+			ids = ids[:max(len(ids)-1, 0)]
 			continue
 		}
 		next := path.Join(at, part)
-		a, err := f.c.Walk(f.ctx, next)
+		a, err := f.step(ids, next)
 		if err != nil {
 			return "", err
 		}
 		if a.ID.Kind() != eggs.KindSymlink {
 			at, dir = next, a.ID.IsDir()
+			ids = append(ids, a.ID)
 			continue
 		}
 		if links++; links > maxLinks {
 			return "", tooManyLinks(next)
 		}
 		if strings.HasPrefix(a.Symlink, "/") {
-			at = "/"
+			at, ids = "/", nil
 		}
 		todo = append(strings.Split(a.Symlink, "/"), todo...)
 	}
 	return at, nil
+}
+
+// step is Walk for a path whose directory is the last of dirs. Unless that is empty, it takes one lookup.
+func (f *FS) step(dirs []eggs.InodeID, at string) (client.Attr, error) {
+	if len(dirs) == 0 {
+		return f.c.Walk(f.ctx, at)
+	}
+	e, err := f.c.Lookup(f.ctx, dirs[len(dirs)-1], path.Base(at))
+	if err != nil {
+		return client.Attr{}, &eggs.Error{Op: "eggsfs.EvalSymlinks", Name: at, Err: err}
+	}
+	return *e.Attr, nil
 }
 
 // fail makes an error of package os.

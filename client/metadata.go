@@ -11,10 +11,11 @@ import (
 // overrides only what it changes:
 //
 //	writeBehind   acknowledges changes before they are committed, and orders all other requests after them
+//	onDemand      in place of writeBehind: decides when leases begin, and releases them at the end
 //	leased        serves reads from the lease cache, and keeps that consistent with the client's own changes
 //	direct        turns operations into requests, and sends them
 //
-// The upper two are optional. An operation travels down until a layer can serve it. Every request enters at the top,
+// Only direct is required. An operation travels down until a layer can serve it. Every request enters at the top,
 // even one that direct builds, so that it is ordered after pending changes and reflected in the cache.
 type metadata interface {
 	// lookupName finds an entry. Attr is nil if the target's attributes need a separate stat.
@@ -61,13 +62,19 @@ type dirPage struct {
 func (c *Client) stackLayers() {
 	c.direct = namespace{&direct{c}}
 	c.meta = c.direct
-	if c.o.Lease || c.o.WriteBehind {
-		l := newLeased(c, c.direct.metadata)
-		c.meta, c.leased = namespace{l}, l
-		if c.o.WriteBehind {
-			c.writeBehind = newWriteBehind(l)
-			c.meta = namespace{c.writeBehind}
-		}
+	if !c.o.WriteBehind && !c.o.Lease && !c.o.LeaseOnDemand {
+		return
+	}
+	c.leased = newLeased(c, c.direct.metadata)
+	switch {
+	case c.o.WriteBehind:
+		c.writeBehind = newWriteBehind(c.leased)
+		c.meta = namespace{c.writeBehind}
+	case c.o.Lease:
+		c.meta = namespace{c.leased}
+	default:
+		c.onDemand = &onDemand{leased: c.leased}
+		c.meta = namespace{c.onDemand}
 	}
 }
 

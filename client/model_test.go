@@ -316,6 +316,12 @@ func TestModelWriteBehind(t *testing.T) {
 	testModel(t, client.Options{Lease: true, WriteBehind: true})
 }
 
+// TestModelOnDemand is TestModel with the cache of commands and of package eggsfs.
+func TestModelOnDemand(t *testing.T) {
+	needs.Time(t)
+	testModel(t, client.Options{LeaseOnDemand: true})
+}
+
 func testModel(t *testing.T, o client.Options) {
 	w := memcluster.New(t, memcluster.Config{Disks: 4})
 	o.NoAtime = true // reads are recorded in the background, at a time that the model cannot know

@@ -15,7 +15,7 @@ import (
 func (c *Client) newReads() *fileread.Client {
 	return fileread.New(fileread.Config{
 		RPC: c.rpc, Blocks: c.blocks, Timeout: c.o.Timeout, Logger: c.log, Query: c.Query, MinHole: minHole,
-		Cache: c.o.Lease || c.o.WriteBehind, Listing: c.cachedListing, ExtraMemory: c.extraMemory() / 2,
+		Cache: c.leased != nil, Listing: c.cachedListing, ExtraMemory: c.extraMemory() / 2,
 		List: func(ctx context.Context, dir eggs.InodeID, limit int) (eggs.InodeID, error) {
 			_, owner, _, err := c.ReadDirFiles(ctx, dir, 0, limit)
 			return owner, err

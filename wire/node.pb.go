@@ -4304,6 +4304,7 @@ type KeepLeases struct {
 	Holder        uint64                 `protobuf:"fixed64,1,opt,name=holder,proto3" json:"holder,omitempty"`
 	Answered      []*Recall              `protobuf:"bytes,2,rep,name=answered,proto3" json:"answered,omitempty"`                        // group, term and number
 	OnlyAnswer    bool                   `protobuf:"varint,3,opt,name=only_answer,json=onlyAnswer,proto3" json:"only_answer,omitempty"` // do not renew leases
+	Release       bool                   `protobuf:"varint,4,opt,name=release,proto3" json:"release,omitempty"`                         // the holder trusts no lease any more. Nodes of 0.9 let its leases expire
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4355,6 +4356,13 @@ func (x *KeepLeases) GetAnswered() []*Recall {
 func (x *KeepLeases) GetOnlyAnswer() bool {
 	if x != nil {
 		return x.OnlyAnswer
+	}
+	return false
+}
+
+func (x *KeepLeases) GetRelease() bool {
+	if x != nil {
+		return x.Release
 	}
 	return false
 }
@@ -4870,13 +4878,14 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x04read\x18\x06 \x01(\x03R\x04read\x12\x12\n" +
 	"\x04pins\x18\a \x03(\x06R\x04pins\x12\x1b\n" +
 	"\tpinned_ns\x18\b \x01(\x03R\bpinnedNs\x12\x1b\n" +
-	"\tpinned_by\x18\t \x01(\x06R\bpinnedBy\"t\n" +
+	"\tpinned_by\x18\t \x01(\x06R\bpinnedBy\"\x8e\x01\n" +
 	"\n" +
 	"KeepLeases\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\x06R\x06holder\x12-\n" +
 	"\banswered\x18\x02 \x03(\v2\x11.eggs.wire.RecallR\banswered\x12\x1f\n" +
 	"\vonly_answer\x18\x03 \x01(\bR\n" +
-	"onlyAnswer\"m\n" +
+	"onlyAnswer\x12\x18\n" +
+	"\arelease\x18\x04 \x01(\bR\arelease\"m\n" +
 	"\n" +
 	"KeptLeases\x12,\n" +
 	"\x06groups\x18\x01 \x03(\v2\x14.eggs.wire.KeptLeaseR\x06groups\x121\n" +

@@ -4001,6 +4001,16 @@ func (m *KeepLeases) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Release {
+		i--
+		if m.Release {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x20
+	}
 	if m.OnlyAnswer {
 		i--
 		if m.OnlyAnswer {
@@ -5719,6 +5729,9 @@ func (m *KeepLeases) SizeVT() (n int) {
 		}
 	}
 	if m.OnlyAnswer {
+		n += 2
+	}
+	if m.Release {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -16533,6 +16546,26 @@ func (m *KeepLeases) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.OnlyAnswer = bool(v != 0)
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Release", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Release = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -23,6 +23,7 @@
 //   - A holder may pin a subdirectory's name, or a directory's permissions, until the end of its lease. Their change
 //     waits for that, even after the acknowledgement (pins.go).
 //   - So an idle client sends no renewals, and a client that died while idle delays nobody.
+//   - A holder that closes may release its leases, after it has stopped trusting them. Then it delays nobody.
 //   - The tables of a node share one Budget. Above it, random leases are recalled.
 //   - Beyond a round trip of Trust a lease expires before it arrives. The client then reads without leases.
 //   - The leader confirms its term with a majority between receiving a request and replying. A new leader knows no

@@ -387,11 +387,29 @@ func (t *Table) Answered(id uint64, numbers []uint64) {
 	}
 	for _, n := range numbers {
 		if r := h.pending[n]; r != nil {
-			delete(h.pending, n)
-			close(r.done)
-			t.dropRecalled(r)
+			t.acknowledge(r)
 		}
 	}
+}
+
+// Release forgets a holder that trusts none of its leases any more and has no pending changes. Nobody waits for it.
+func (t *Table) Release(id uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if h := t.holders[id]; h != nil {
+		for _, r := range h.pending {
+			t.acknowledge(r)
+		}
+		t.forget(h)
+	}
+	delete(t.forgotten, id)
+}
+
+// acknowledge ends a recall. mu is held.
+func (t *Table) acknowledge(r *recall) {
+	delete(r.holder.pending, r.Number)
+	close(r.done)
+	t.dropRecalled(r)
 }
 
 // dropRecalled drops the directories that were kept only for a recall. The budget does not count those. mu is held.

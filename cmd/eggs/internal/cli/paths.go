@@ -20,6 +20,9 @@ func WalkTo(ctx context.Context, tree client.API, p string) (string, client.Attr
 		return "", client.Attr{}, err
 	}
 	a, err := tree.Walk(ctx, p)
+	if err == nil {
+		a, err = client.WithFreshUsage(ctx, tree, a)
+	}
 	return p, a, err
 }
 
