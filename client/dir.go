@@ -137,17 +137,13 @@ func (c *Client) fillAttrs(ctx context.Context, entries []Entry, dirs bool) erro
 
 // Subdirectories lists the directories in dir, with their attributes. Its cost does not depend on the number of files.
 func (c *Client) Subdirectories(ctx context.Context, dir eggs.InodeID) ([]Entry, error) {
-	var all []Entry
-	var ids []eggs.InodeID
-	for after, end := uint64(0), false; !end; {
-		page, err := c.queryDir(ctx, &wire.ReadDir{Dir: uint64(dir), After: after, Dirs: true})
-		if err != nil {
-			return nil, fail("Subdirectories", dir, "", err)
-		}
-		for _, w := range page.GetEntries() {
-			all, ids = append(all, entryOf(w)), append(ids, eggs.InodeID(w.Target))
-		}
-		after, end = page.GetNext(), page.GetEnd()
+	all, err := c.subdirNames(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	ids := make([]eggs.InodeID, len(all))
+	for i, e := range all {
+		ids[i] = e.Target
 	}
 	attrs, err := c.StatMany(ctx, ids)
 	if err != nil {
@@ -161,6 +157,19 @@ func (c *Client) Subdirectories(ctx context.Context, dir eggs.InodeID) ([]Entry,
 		}
 	}
 	return there, nil
+}
+
+// subdirNames is Subdirectories without attributes, which would take a query for each of their shards.
+func (c *Client) subdirNames(ctx context.Context, dir eggs.InodeID) (all []Entry, _ error) {
+	for after, end := uint64(0), false; !end; {
+		page, err := c.queryDir(ctx, &wire.ReadDir{Dir: uint64(dir), After: after, Dirs: true})
+		if err != nil {
+			return nil, fail("Subdirectories", dir, "", err)
+		}
+		all = append(all, entriesOf(page.GetEntries())...)
+		after, end = page.GetNext(), page.GetEnd()
+	}
+	return all, nil
 }
 
 // Mkdir creates a directory, through the coordinator. Kind Exist.

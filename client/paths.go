@@ -29,7 +29,7 @@ func (c *Client) subdirPaths(ctx context.Context, dir eggs.InodeID) (map[eggs.In
 	if err != nil {
 		return nil, err
 	}
-	all, err := c.Subdirectories(ctx, dir)
+	all, err := c.subdirNames(ctx, dir)
 	paths := make(map[eggs.InodeID]string, len(all))
 	for _, e := range all {
 		paths[e.Target] = at + "/" + e.Name
@@ -48,7 +48,7 @@ func (c *Client) PathOf(ctx context.Context, dir eggs.InodeID) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		all, err := c.Subdirectories(ctx, a.Owner)
+		all, err := c.subdirNames(ctx, a.Owner)
 		if err != nil {
 			return "", err
 		}

@@ -107,7 +107,7 @@ func (f *pathFinder) pathOf(ctx context.Context, a Attr, depth int) (string, err
 func (f *pathFinder) list(ctx context.Context, in listing) (map[eggs.InodeID]string, error) {
 	names := map[eggs.InodeID]string{}
 	if !in.removed {
-		all, err := f.c.Subdirectories(ctx, in.dir)
+		all, err := f.c.subdirNames(ctx, in.dir)
 		for _, e := range all {
 			names[e.Target] = e.Name
 		}

@@ -150,7 +150,7 @@ func (r *Resolver) lookupInCluster(ctx context.Context, dir *localDir, name stri
 	next.path = path.Join(dir.path, name)
 	var a client.Attr
 	if name == ".." {
-		a, err = r.Client.Walk(ctx, next.path)
+		a, err = r.parentOf(ctx, dir)
 	} else if e, failed := r.Client.Lookup(ctx, dir.id, name); failed == nil {
 		a = *e.Attr
 	} else {
@@ -173,6 +173,15 @@ func (r *Resolver) lookupInCluster(ctx context.Context, dir *localDir, name stri
 		}
 	}
 	return found{dir: &next}, nil
+}
+
+// parentOf returns the parent of a directory in the cluster, without resolving its path again. Only the ID is set.
+func (r *Resolver) parentOf(ctx context.Context, dir *localDir) (client.Attr, error) {
+	if dir.id == r.Client.Root() {
+		return client.Attr{ID: dir.id}, nil
+	}
+	a, err := r.Client.Stat(ctx, dir.id)
+	return client.Attr{ID: a.Owner}, err
 }
 
 // locate finds a local directory in the cluster by its inode. If the kernel has found that by a name, this holds only
