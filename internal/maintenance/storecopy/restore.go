@@ -7,15 +7,22 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/maintenance/storecopy/objects"
 	"eggsfs/internal/maintenance/storecopy/target"
 	"eggsfs/internal/spill"
 )
+
+// parallelDirs is how many directories are created or finished at a time. In a cluster they share the coordinator's
+// commits; on this machine each takes a thread and two descriptors.
+const parallelDirs = 64
 
 // restorer is the state of one call of Restore.
 type restorer struct {
@@ -27,6 +34,7 @@ type restorer struct {
 	// Entries for later, each after a sort key and a newline.
 	linked, dirs *spill.Strings
 	files        batch[names]
+	newDirs      batch[*manifest.Entry] // are created before the next batch of files
 }
 
 // names are the entries of one file.
@@ -45,6 +53,9 @@ func Restore(ctx context.Context, o Options, to target.Target) (Report, error) {
 	defer r.linked.Close()
 	defer r.dirs.Close()
 	r.files = batch[names]{limit: r.BatchFiles, process: func(files []names) error { return r.write(ctx, files) }}
+	r.newDirs = batch[*manifest.Entry]{limit: r.BatchFiles, process: func(dirs []*manifest.Entry) error {
+		return r.eachByLevel(ctx, levelsOf(dirs), to.Mkdir)
+	}}
 	r.Progress.begin("restoring", r.report.Entries)
 	r.resumed, err = to.Begin(ctx, ".eggs-restore-"+r.sum[:16])
 	for _, pass := range []func(context.Context) error{r.createEntries, r.createLinked, r.finishDirs} {
@@ -95,7 +106,8 @@ func (r *restorer) createEntries(ctx context.Context) error {
 		switch {
 		case e.IsDir():
 			postpone(r.dirs, fmt.Sprintf("%016x", ^uint64(r.dirs.Len())), e) // the root comes last
-			err = r.check(e, r.to.Mkdir(ctx, e))
+			r.newDirs.weigh(e)
+			err = r.newDirs.add(e)
 		case e.IsRegular() && !e.HasObject():
 			r.Progress.advance()
 		case e.Linked:
@@ -105,6 +117,44 @@ func (r *restorer) createEntries(ctx context.Context) error {
 			err = r.files.add(names{e})
 		}
 		if err != nil {
+			return err
+		}
+	}
+	return r.newDirs.flush()
+}
+
+// levelsOf groups directories by their depth, from the root down.
+func levelsOf(dirs []*manifest.Entry) (levels [][]*manifest.Entry) {
+	byDepth := map[int][]*manifest.Entry{}
+	for _, e := range dirs {
+		depth := 0
+		if e.Path != "" {
+			depth = 1 + strings.Count(string(e.Path), "/")
+		}
+		byDepth[depth] = append(byDepth[depth], e)
+	}
+	for _, depth := range slices.Sorted(maps.Keys(byDepth)) {
+		levels = append(levels, byDepth[depth])
+	}
+	return levels
+}
+
+// eachByLevel calls do for the directories of one level after the other, and within a level in parallel.
+func (r *restorer) eachByLevel(
+	ctx context.Context, levels [][]*manifest.Entry, do func(context.Context, *manifest.Entry) error,
+) error {
+	for _, level := range levels {
+		group, ctx := errgroup.WithContext(ctx)
+		group.SetLimit(parallelDirs)
+		for _, e := range level {
+			group.Go(func() error {
+				if ctx.Err() != nil { // a local target would go on
+					return ctx.Err()
+				}
+				return r.check(e, do(ctx, e))
+			})
+		}
+		if err := group.Wait(); err != nil {
 			return err
 		}
 	}
@@ -139,14 +189,31 @@ func (r *restorer) finishDirs(ctx context.Context) error {
 		r.report.Unfinished = true
 		return nil
 	}
-	return r.eachPostponed(r.dirs, func(_ string, e *manifest.Entry) error {
+	finish := func(ctx context.Context, e *manifest.Entry) error {
 		r.Progress.advance()
-		return r.check(e, r.to.FinishDir(ctx, e))
+		return r.to.FinishDir(ctx, e)
+	}
+	// A directory follows those below it, whose paths its mode may close.
+	dirs := batch[*manifest.Entry]{limit: r.BatchFiles, process: func(dirs []*manifest.Entry) error {
+		levels := levelsOf(dirs)
+		slices.Reverse(levels)
+		return r.eachByLevel(ctx, levels, finish)
+	}}
+	err := r.eachPostponed(r.dirs, func(_ string, e *manifest.Entry) error {
+		dirs.weigh(e)
+		return dirs.add(e)
 	})
+	if err != nil {
+		return err
+	}
+	return dirs.flush()
 }
 
 // write creates a batch of files. The object of any name of a file will do.
 func (r *restorer) write(ctx context.Context, files []names) error {
+	if err := r.newDirs.flush(); err != nil {
+		return err
+	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	eachFile := func(do func(i int)) {

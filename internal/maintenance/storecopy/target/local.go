@@ -135,10 +135,11 @@ func isDir(dir int, name string) bool {
 // Mkdir implements Target.
 func (l *Local) Mkdir(_ context.Context, e *manifest.Entry) error {
 	return l.at(e.Path, func(dir int, name string) error {
-		if isDir(dir, name) {
+		err := call("mkdir", func() error { return unix.Mkdirat(dir, name, 0o700) })
+		if err != nil && isDir(dir, name) { // from an earlier restore, or under a name that differs only in case
 			return nil
 		}
-		return call("mkdir", func() error { return unix.Mkdirat(dir, name, 0o700) })
+		return err
 	})
 }
 

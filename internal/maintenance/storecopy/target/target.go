@@ -13,7 +13,7 @@ import (
 )
 
 // Target is the directory of a restore. It is private from Begin until its own FinishDir, which is the last call. Has,
-// Create and Link may be called concurrently.
+// Create and Link may be called concurrently. So may Mkdir and FinishDir, for directories of one depth.
 type Target interface {
 	// Begin creates the directory, or takes an empty one, and puts the directory marker into it. If that is there
 	// already, an earlier restore is resumed.
