@@ -11,8 +11,11 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/client/quota"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/errkind"
+	"eggsfs/internal/gate"
+	"eggsfs/wire"
 )
 
 var (
@@ -24,6 +27,7 @@ var (
 // it either before that or never. A file of another directory is copied, and shares its blocks.
 func (d *versionDir) Restore(ctx context.Context, e undelete.Entry) (res undelete.Result, err error) {
 	v, from := versionOf(e.Version), e.From.(*versionDir).id
+	d.lastWalk.Store(nil)
 	d.moved.expire(e.Attempt)
 	var present *Entry
 	mayBeTaken := e.Version.NameTaken || v.To == 0 || v.Name != e.Name || from != d.id || v.Target.IsDir()
@@ -63,12 +67,25 @@ func (d *versionDir) Restore(ctx context.Context, e undelete.Entry) (res undelet
 		}
 		return res, nil
 	}
+	if err := d.loadPolicies(ctx); err != nil {
+		return res, failIn("Undelete", d.id, v.Name, err)
+	}
 	if e.Replace {
 		if v, err = d.c.limitAccess(ctx, d.id, v, e.Name); err != nil {
 			return res, err
 		}
 	}
 	return res, d.c.Undelete(ctx, d.id, v, e.Name, e.Replace)
+}
+
+// loadPolicies caches the directory's policies, which each new entry needs for its quotas. Concurrent callers share the
+// requests.
+func (d *versionDir) loadPolicies(ctx context.Context) error {
+	_, err, _ := d.policies.Do("", func() (any, error) {
+		_, err := d.c.effective(ctx, d.id)
+		return nil, err
+	})
+	return err
 }
 
 // hasVersion reports whether an entry, which may be nil, is a file's version or a copy of it.
@@ -127,7 +144,7 @@ func (d *versionDir) restoreDir(ctx context.Context, e undelete.Entry, from eggs
 	}
 	id := v.Target
 	if v.Attr != nil {
-		err = d.c.ResurrectDir(ctx, id, d.id, e.Name)
+		err = d.resurrect(ctx, v.Attr, e.Name)
 	}
 	// A directory is retained as long as anything in it is. So this one was empty, and only its name is left.
 	if v.Attr == nil || errors.Is(err, eggs.NotExist) {
@@ -141,8 +158,27 @@ func (d *versionDir) restoreDir(ctx context.Context, e undelete.Entry, from eggs
 	return undelete.Result{Dir: d.Dir(id)}, nil
 }
 
+// resurrect is Client.ResurrectDir for a directory that was listed as removed. One that returns to its last parent
+// inherits as before, so the cached policies stay valid. Without them each entry would read all its ancestors again.
+func (d *versionDir) resurrect(ctx context.Context, removed *Attr, name string) error {
+	if removed.LastOwner != d.id || eggs.CheckName(name) != nil {
+		return d.c.ResurrectDir(ctx, removed.ID, d.id, name)
+	}
+	err := d.loadPolicies(ctx)
+	if err == nil {
+		err = d.c.admit(ctx, d.id, "", quota.Usage{Files: 1}, nil)
+	}
+	if err == nil {
+		_, err = d.c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_ResurrectDirectory{
+			ResurrectDirectory: &wire.ResurrectDirectory{Target: uint64(removed.ID), Dir: uint64(d.id), Name: name},
+		}})
+	}
+	return failIn("ResurrectDir", d.id, name, err)
+}
+
 // movedVersions finds the versions that have other names now. It remembers the directory that was searched last.
 type movedVersions struct {
+	mu       gate.Mutex // is held during a search, so that concurrent callers share it
 	attempt  int
 	owners   map[eggs.InodeID]Version // by inode: the last deleted versions in ownersOf
 	ownersOf eggs.InodeID
@@ -152,14 +188,20 @@ type movedVersions struct {
 
 // expire forgets what is known from another undelete.Entry.Attempt.
 func (m *movedVersions) expire(attempt int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if attempt != m.attempt {
-		*m = movedVersions{attempt: attempt}
+		m.attempt = attempt
+		m.ownersOf, m.owners = 0, nil
+		m.pathsIn, m.paths = 0, nil
 	}
 }
 
 // owner finds the version that owns the content of one that was renamed or restored, and then deleted under its new
 // name. So rotated log files are restored under their earlier names.
 func (m *movedVersions) owner(ctx context.Context, c *Client, dir eggs.InodeID, v Version) (Version, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if m.ownersOf != dir {
 		m.ownersOf, m.owners = dir, map[eggs.InodeID]Version{}
 		if err := c.Past(ctx, dir, func(versions []Version) error {
@@ -175,7 +217,7 @@ func (m *movedVersions) owner(ctx context.Context, c *Client, dir eggs.InodeID, 
 	}
 	o, ok := m.owners[v.Target]
 	if !ok {
-		return v, m.errorOf(ctx, c, dir, v)
+		return v, m.errorOfLocked(ctx, c, dir, v)
 	}
 	return o, nil
 }
@@ -183,6 +225,13 @@ func (m *movedVersions) owner(ctx context.Context, c *Client, dir eggs.InodeID, 
 // errorOf returns the error of a version that was moved instead of removed. It names the new path if that is known; a
 // file does not record its directory.
 func (m *movedVersions) errorOf(ctx context.Context, c *Client, dir eggs.InodeID, v Version) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.errorOfLocked(ctx, c, dir, v)
+}
+
+// errorOfLocked is errorOf with mu held.
+func (m *movedVersions) errorOfLocked(ctx context.Context, c *Client, dir eggs.InodeID, v Version) error {
 	in := dir
 	if v.Attr != nil && v.Target.IsDir() {
 		in = v.Attr.Owner

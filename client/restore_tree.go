@@ -4,6 +4,10 @@ import (
 	"context"
 	"errors"
 	"math"
+	"strings"
+	"sync/atomic"
+
+	"golang.org/x/sync/singleflight"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/history"
@@ -17,9 +21,42 @@ type versionTree struct {
 	// copies allows restoring the entries of a removed directory into the one that has its name now. Without it that
 	// fails with errNameReused.
 	copies bool
+	// lastWalk is that of the last call of Existing, or nil after a change. A search for old versions asks for each
+	// ancestor of a path in turn, which would otherwise cost requests in the square of its depth.
+	lastWalk atomic.Pointer[recordedWalk]
+}
+
+// recordedWalk is a tree that repeats the results of its earlier lookups.
+type recordedWalk struct {
+	tree
+	path    string
+	lookups map[recordedName]recordedLookup
+}
+
+type recordedName struct {
+	dir  eggs.InodeID
+	name string
+}
+
+type recordedLookup struct {
+	entry Entry
+	err   error // nil, or of Kind NotExist
+}
+
+func (w *recordedWalk) lookup(ctx context.Context, dir eggs.InodeID, name string) (Entry, error) {
+	key := recordedName{dir, name}
+	if known, ok := w.lookups[key]; ok {
+		return known.entry, known.err
+	}
+	e, err := w.tree.lookup(ctx, dir, name)
+	if errkind.IgnoreNotExist(err) == nil {
+		w.lookups[key] = recordedLookup{e, err}
+	}
+	return e, err
 }
 
 func (t *versionTree) Resolve(ctx context.Context, path string, at eggs.Time) (string, error) {
+	t.lastWalk.Store(nil) // a new search begins
 	var in tree = t.c.direct
 	if at != 0 {
 		in = &timeView{readOnlyView{t.c}, at}
@@ -32,7 +69,13 @@ func (t *versionTree) Resolve(ctx context.Context, path string, at eggs.Time) (s
 }
 
 func (t *versionTree) Existing(ctx context.Context, path string) (undelete.Dir, error) {
-	a, err := walk(ctx, t.c.direct, t.c.root, path)
+	w := t.lastWalk.Swap(nil)
+	if w == nil || !strings.HasPrefix(w.path, path+"/") {
+		w = &recordedWalk{tree: t.c.direct, lookups: map[recordedName]recordedLookup{}}
+	}
+	w.path = path
+	a, err := walk(ctx, w, t.c.root, path)
+	t.lastWalk.Store(w)
 	if err == nil && !a.ID.IsDir() {
 		err = eggs.NotDir
 	}
@@ -65,6 +108,7 @@ type versionDir struct {
 	id        eggs.InodeID
 	isVirtual bool // a dry run would have restored it
 	moved     movedVersions
+	policies  singleflight.Group // see loadPolicies
 }
 
 // versionOf returns the version behind one that a versionDir has listed.
