@@ -25,13 +25,23 @@ import (
 // scene is a cluster in which a story is played. It runs in a bubble, so only the story moves its clock.
 type scene struct {
 	t     *testing.T
+	w     *memcluster.World
 	c     *client.Client
 	marks map[string]eggs.Time
+
+	parallel int // see undelete.Options
+}
+
+// inEachMode runs a test with one entry at a time, with too few goroutines, and with enough.
+func inEachMode(t *testing.T, f func(t *testing.T, parallel int)) {
+	for _, parallel := range []int{0, 2, 64} {
+		t.Run(fmt.Sprint("parallel=", parallel), func(t *testing.T) { f(t, parallel) })
+	}
 }
 
 func newScene(t *testing.T) *scene {
-	_, c := memcluster.NewWithPolicy(t, memcluster.Config{Network: memnet.New(1).Host("10.0.0.1")}, memcluster.Policy(24*time.Hour, 0))
-	return &scene{t: t, c: c, marks: map[string]eggs.Time{}}
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Network: memnet.New(1).Host("10.0.0.1")}, memcluster.Policy(24*time.Hour, 0))
+	return &scene{t: t, w: w, c: c, marks: map[string]eggs.Time{}}
 }
 
 func (s *scene) now() eggs.Time { return eggs.TimeOf(time.Now()) }
@@ -131,14 +141,17 @@ func (s *scene) write(ctx context.Context, target, text string) error {
 	return err
 }
 
+func (s *scene) versions() undelete.Tree { return private.MaintenanceOf(s.c).Versions() }
+
 // restore returns the report, and the paths that have failed.
 func (s *scene) restore(p string, o undelete.Options) (_ undelete.Report, failed []string) {
+	o.Parallel = s.parallel
 	o.Each = func(x undelete.Outcome) {
 		if x.Err != nil && x.Below {
 			failed = append(failed, x.Path)
 		}
 	}
-	report, err := undelete.Restore(s.t.Context(), private.MaintenanceOf(s.c).Versions(), p, o)
+	report, err := undelete.Restore(s.t.Context(), s.versions(), p, o)
 	if err != nil {
 		failed = append(failed, fmt.Sprint(eggs.KindOf(err)))
 	}

@@ -30,7 +30,8 @@ type ClusterTree interface {
 	Dir(id eggs.InodeID) Dir
 }
 
-// Dir is a directory that exists or was removed. Its lists omit what the user may not see.
+// Dir is a directory that exists or was removed. Its lists omit what the user may not see. With Options.Parallel its
+// methods are called concurrently.
 type Dir interface {
 	// Versions returns the versions of a name with the current one, oldest first.
 	Versions(ctx context.Context, name string) ([]Version, error)
