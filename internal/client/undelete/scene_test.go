@@ -40,7 +40,8 @@ func inEachMode(t *testing.T, f func(t *testing.T, parallel int)) {
 }
 
 func newScene(t *testing.T) *scene {
-	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Network: memnet.New(1).Host("10.0.0.1")}, memcluster.Policy(24*time.Hour, 0))
+	cfg := memcluster.Config{Network: memnet.New(1).Host("10.0.0.1")}
+	w, c := memcluster.NewWithPolicy(t, cfg, memcluster.Policy(24*time.Hour, 0))
 	return &scene{t: t, w: w, c: c, marks: map[string]eggs.Time{}}
 }
 
