@@ -252,24 +252,32 @@ func (c *Client) ResurrectDir(ctx context.Context, target, dir eggs.InodeID, nam
 }
 
 func (c *Client) resurrect(ctx context.Context, target, dir eggs.InodeID, name string) error {
-	if err := eggs.CheckName(name); err != nil {
+	a, err := c.direct.stat(ctx, target)
+	if err != nil {
 		return err
 	}
-	switch a, err := c.direct.stat(ctx, target); {
+	return c.resurrectRemoved(ctx, &a, dir, name)
+}
+
+// resurrectRemoved is resurrect for a caller that has read the directory's attributes.
+func (c *Client) resurrectRemoved(ctx context.Context, target *Attr, dir eggs.InodeID, name string) error {
+	switch err := eggs.CheckName(name); {
 	case err != nil:
 		return err
-	case !a.ID.IsDir():
+	case !target.ID.IsDir():
 		return eggs.NotDir
-	case !a.Removed: // the coordinator would first wait for a concurrent removal
+	case !target.Removed: // the coordinator would first wait for a concurrent removal
 		return eggs.E("", eggs.Conflict, "the directory is not removed")
 	}
 	if err := c.admit(ctx, dir, "", quota.Usage{Files: 1}, nil); err != nil {
 		return err
 	}
 	_, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_ResurrectDirectory{
-		ResurrectDirectory: &wire.ResurrectDirectory{Target: uint64(target), Dir: uint64(dir), Name: name},
+		ResurrectDirectory: &wire.ResurrectDirectory{Target: uint64(target.ID), Dir: uint64(dir), Name: name},
 	}})
-	c.policy.clear() // the directory inherits policies again
+	if target.LastOwner != dir { // it has new ancestors
+		c.policy.clear()
+	}
 	return err
 }
 

@@ -11,11 +11,9 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
-	"eggsfs/internal/client/quota"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/gate"
-	"eggsfs/wire"
 )
 
 var (
@@ -144,7 +142,10 @@ func (d *versionDir) restoreDir(ctx context.Context, e undelete.Entry, from eggs
 	}
 	id := v.Target
 	if v.Attr != nil {
-		err = d.resurrect(ctx, v.Attr, e.Name)
+		if err = d.loadPolicies(ctx); err == nil {
+			err = d.c.resurrectRemoved(ctx, v.Attr, d.id, e.Name)
+		}
+		err = failIn("ResurrectDir", d.id, e.Name, err)
 	}
 	// A directory is retained as long as anything in it is. So this one was empty, and only its name is left.
 	if v.Attr == nil || errors.Is(err, eggs.NotExist) {
@@ -156,24 +157,6 @@ func (d *versionDir) restoreDir(ctx context.Context, e undelete.Entry, from eggs
 		return res, err
 	}
 	return undelete.Result{Dir: d.Dir(id)}, nil
-}
-
-// resurrect is Client.ResurrectDir for a directory that was listed as removed. One that returns to its last parent
-// inherits as before, so the cached policies stay valid. Without them each entry would read all its ancestors again.
-func (d *versionDir) resurrect(ctx context.Context, removed *Attr, name string) error {
-	if removed.LastOwner != d.id || eggs.CheckName(name) != nil {
-		return d.c.ResurrectDir(ctx, removed.ID, d.id, name)
-	}
-	err := d.loadPolicies(ctx)
-	if err == nil {
-		err = d.c.admit(ctx, d.id, "", quota.Usage{Files: 1}, nil)
-	}
-	if err == nil {
-		_, err = d.c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_ResurrectDirectory{
-			ResurrectDirectory: &wire.ResurrectDirectory{Target: uint64(removed.ID), Dir: uint64(d.id), Name: name},
-		}})
-	}
-	return failIn("ResurrectDir", d.id, name, err)
 }
 
 // movedVersions finds the versions that have other names now. It remembers the directory that was searched last.
