@@ -6,9 +6,6 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -47,74 +44,39 @@ func (p Parallel) Below(ctx context.Context, view client.DirReader, dir eggs.Ino
 
 // BelowAll is Below for several roots, which share the workers.
 func (p Parallel) BelowAll(ctx context.Context, roots iter.Seq[Dir]) error {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	w := &parallelWalk{Parallel: p, stop: stop}
-	w.workers.SetLimit(cmp.Or(p.Workers, parallelDirs))
-	for root := range roots {
-		w.enter(ctx, root)
-	}
-	_ = w.workers.Wait() // errors go to w.err
-	if w.err == nil {
-		return canceled(ctx)
-	}
-	return w.err
-}
-
-// canceled returns the error of a walk whose context has ended, or nil.
-func canceled(ctx context.Context) error {
-	if err := ctx.Err(); err != nil {
-		return &eggs.Error{Op: "treewalk.Below", Kind: eggs.Canceled, Err: err}
-	}
-	return nil
-}
-
-// parallelWalk is the state of one walk.
-type parallelWalk struct {
-	Parallel
-	workers errgroup.Group
-	stop    context.CancelFunc
-	failed  sync.Once
-	err     error // the first one
-}
-
-// enter gives a directory to an idle worker. If there is none it reads the directory itself, so there is no queue.
-func (w *parallelWalk) enter(ctx context.Context, dir Dir) {
-	list := func() {
-		if err := w.list(ctx, dir); err != nil {
-			w.failed.Do(func() { w.err = err })
-			w.stop()
+	return NewWorkers(cmp.Or(p.Workers, parallelDirs)).Run(ctx, func(ctx context.Context, g *Group) error {
+		for root := range roots {
+			_ = g.Go(func() error { return p.list(ctx, g, root) }) // Run returns the error
 		}
-	}
-	if ctx.Err() == nil && !w.workers.TryGo(func() error { list(); return nil }) {
-		list()
-	}
+		return nil
+	})
 }
 
-func (w *parallelWalk) list(ctx context.Context, dir Dir) error {
+func (p Parallel) list(ctx context.Context, g *Group, dir Dir) error {
 	prefix := strings.TrimSuffix(dir.Path, "/") + "/"
-	for page, err := range client.EntryPages(ctx, dir.View, dir.ID, cmp.Or(w.PageSize, pageSize), w.Attrs) {
+	for page, err := range client.EntryPages(ctx, dir.View, dir.ID, cmp.Or(p.PageSize, pageSize), p.Attrs) {
 		if err != nil {
-			return w.listed(dir, err)
+			return p.listed(dir, err)
 		}
-		if page, err = w.Visit(dir, page); err != nil {
+		if page, err = p.Visit(dir, page); err != nil {
 			return err
 		}
 		for _, e := range page {
 			if e.Target.IsDir() {
-				w.enter(ctx, Dir{dir.View, e.Target, prefix + e.Name, dir.Depth + 1})
+				below := Dir{dir.View, e.Target, prefix + e.Name, dir.Depth + 1}
+				_ = g.Go(func() error { return p.list(ctx, g, below) })
 			}
 		}
-		if err := canceled(ctx); err != nil {
+		if err := g.failure(); err != nil {
 			return err
 		}
 	}
-	return w.listed(dir, nil)
+	return p.listed(dir, nil)
 }
 
-func (w *parallelWalk) listed(dir Dir, err error) error {
-	if w.Listed == nil {
+func (p Parallel) listed(dir Dir, err error) error {
+	if p.Listed == nil {
 		return err
 	}
-	return w.Listed(dir, err)
+	return p.Listed(dir, err)
 }

@@ -1,8 +1,10 @@
 // Package treewalk visits directory trees in bounded memory.
 //
-//   - Walker visits the live tree depth-first, and optionally what its snapshots keep. It holds one page of entries for
-//     each level, and skips a directory that is removed meanwhile.
-//   - Parallel visits the live tree or a view of it, several directories at a time.
+//   - Walker visits each entry of the live tree, and optionally what its snapshots keep: depth-first, or concurrently.
+//     It skips a directory that is removed meanwhile.
+//   - Parallel visits the live tree or a view of it page by page, several directories at a time.
+//   - Workers schedules both, and walks that recurse by themselves. Each worker holds a page of entries for each level.
+//   - ReadAhead speeds up a walk that must keep its order.
 //   - Levels schedules the directories of a comparison of two trees.
 //
 // The tree may change during a walk. An entry that is renamed may be visited twice or not at all.
@@ -15,6 +17,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/bug"
 )
 
 // pageSize is how many entries are requested at a time.
@@ -46,6 +49,7 @@ type Walker struct {
 	Client    *client.Client
 	Attrs     bool // read the attributes of current entries
 	Snapshots bool // also visit deleted and replaced files, and removed directories
+	Workers   int  // goroutines besides the caller's. With any, Visit is called concurrently, also for one file's links
 	// Visit is called for each entry, for a directory before its entries. An error ends the walk, so it must not return
 	// Kind NotExist for an entry that is merely gone.
 	Visit func(Entry) error
@@ -54,6 +58,12 @@ type Walker struct {
 // Below visits everything below a directory. Current entries come before snapshots, so that a file that is deleted
 // meanwhile is not missed.
 func (w Walker) Below(ctx context.Context, dir eggs.InodeID, path string) error {
+	return NewWorkers(w.Workers).Run(ctx, func(ctx context.Context, g *Group) error {
+		return w.below(ctx, g, dir, path)
+	})
+}
+
+func (w Walker) below(ctx context.Context, g *Group, dir eggs.InodeID, path string) error {
 	prefix := strings.TrimSuffix(path, "/") + "/"
 	for page, err := range client.EntryPages(ctx, w.Client, dir, pageSize, w.Attrs) {
 		if w.Snapshots && eggs.KindOf(err) == eggs.NotExist {
@@ -65,7 +75,7 @@ func (w Walker) Below(ctx context.Context, dir eggs.InodeID, path string) error 
 				ID: e.Target, Dir: dir, Name: e.Name, Path: prefix + e.Name, Attr: e.Attr, Since: e.Time,
 				ObjectLock: e.ObjectLock,
 			}
-			err = w.name(ctx, found, e.Anchor)
+			err = w.start(ctx, g, found, e.Anchor)
 		}
 		if err != nil {
 			return err
@@ -76,19 +86,26 @@ func (w Walker) Below(ctx context.Context, dir eggs.InodeID, path string) error 
 	}
 	return w.Client.Past(ctx, dir, func(versions []client.Version) error {
 		path := prefix + versions[0].Name
-		return w.Versions(ctx, dir, path, slices.DeleteFunc(versions, func(v client.Version) bool { return v.To == 0 }))
+		past := slices.DeleteFunc(versions, func(v client.Version) bool { return v.To == 0 })
+		return w.versions(ctx, g, dir, path, past)
 	})
 }
 
 // Versions visits those versions of a name in dir for which Keeps is true, and everything below them.
 func (w Walker) Versions(ctx context.Context, dir eggs.InodeID, path string, versions []client.Version) error {
-	for _, v := range versions {
+	return NewWorkers(w.Workers).Run(ctx, func(ctx context.Context, g *Group) error {
+		return w.versions(ctx, g, dir, path, versions)
+	})
+}
+
+func (w Walker) versions(ctx context.Context, g *Group, dir eggs.InodeID, path string, all []client.Version) error {
+	for _, v := range all {
 		if Keeps(dir, v) {
 			e := Entry{
 				ID: v.Target, Dir: dir, Name: v.Name, Path: path, Attr: v.Attr, Snapshot: v.To != 0, Since: v.From,
 				ObjectLock: v.ObjectLock,
 			}
-			if err := w.name(ctx, e, v.Anchor); err != nil {
+			if err := w.start(ctx, g, e, v.Anchor); err != nil {
 				return err
 			}
 		}
@@ -110,16 +127,15 @@ func Keeps(dir eggs.InodeID, v client.Version) bool {
 	return v.Owned
 }
 
-// name visits the target of a name, and everything below it. anchor is 0 unless the name is a hard link.
-func (w Walker) name(ctx context.Context, e Entry, anchor eggs.InodeID) error {
-	if anchor != 0 {
-		return w.link(ctx, e, anchor)
-	}
-	err := w.Visit(e)
-	if err == nil && e.ID.IsDir() {
-		if err = w.Below(ctx, e.ID, e.Path); eggs.KindOf(err) == eggs.NotExist {
-			return nil // it was removed or collected meanwhile
+// start has the target of a name visited, and everything below it. anchor is 0 unless the name is a hard link.
+func (w Walker) start(ctx context.Context, g *Group, e Entry, anchor eggs.InodeID) error {
+	return g.Go(bug.Task(ctx, func() error {
+		if anchor != 0 {
+			return w.link(ctx, e, anchor)
 		}
-	}
-	return err
+		if err := w.Visit(e); err != nil || !e.ID.IsDir() {
+			return err
+		}
+		return unlessGone(w.below(ctx, g, e.ID, e.Path)) // it may have been removed or collected meanwhile
+	}))
 }
