@@ -23,7 +23,7 @@ import (
 
 const (
 	// rewriteParallel is how many files are processed at a time. Most need only two queries.
-	rewriteParallel = 16
+	rewriteParallel = 32
 	// rewriteFailuresShown is how many failed files are named. One cause, such as a node that is down, fails them all.
 	rewriteFailuresShown = 100
 )
