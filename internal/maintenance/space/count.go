@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/gate"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/retention"
 	"eggsfs/internal/spill"
@@ -34,6 +35,9 @@ type Counter struct {
 // Examined returns how many entries and old versions all counts have seen so far. It may be called during a count.
 func (c *Counter) Examined() int64 { return c.examined.Load() }
 
+// parallelRemoved is how many removed directories are read at a time. Each holds a page of edges for each level.
+const parallelRemoved = 32
+
 // count is the state of one count.
 type count struct {
 	*Counter
@@ -41,6 +45,7 @@ type count struct {
 	wholeCluster bool
 	checker      func() (*retention.Checker, error) // only clusters with named snapshots need it
 	temp         *spill.Dir
+	workers      *treewalk.Workers // for removed directories
 
 	mu     sync.Mutex
 	rows   rows
@@ -54,10 +59,17 @@ func (c *Counter) Count(ctx context.Context, targets ...Target) (*Report, error)
 	n.report.Owners = map[uint32]Sums{}
 	n.links = n.temp.Sorter()
 	defer n.links.Close()
-	n.checker = sync.OnceValues(func() (*retention.Checker, error) {
+	n.workers = treewalk.NewWorkers(parallelRemoved)
+	var reading gate.Mutex // waiting within OnceValues would stop the fake clock of a test
+	read := sync.OnceValues(func() (*retention.Checker, error) {
 		catalog, err := retention.Refresh(ctx, c.Client.QueryCDC, nil)
 		return retention.NewChecker(catalog, c.Client.Query), err
 	})
+	n.checker = func() (*retention.Checker, error) {
+		reading.Lock()
+		defer reading.Unlock()
+		return read()
+	}
 	for _, t := range targets {
 		n.targets[t] = true
 	}

@@ -3,6 +3,7 @@ package space
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -15,8 +16,8 @@ type history struct {
 	*count
 	dir      eggs.InodeID
 	path     string
-	isTarget bool // only one name is counted, and path is that of the name
-	keeps    bool // a purge would leave one of the edges
+	isTarget bool        // only one name is counted, and path is that of the name
+	keeps    atomic.Bool // a purge would leave one of the edges
 }
 
 // addAll counts all names except for targets. It returns the directory, with its presences if it is removed.
@@ -27,16 +28,20 @@ func (h *history) addAll(ctx context.Context) (*wire.Attr, error) {
 // add counts a page of edges, and the directories that were removed under them.
 func (h *history) add(ctx context.Context, page *wire.SnapshotEdges) error {
 	page.Edges = slices.DeleteFunc(page.Edges, (*wire.SnapshotEdge).GetCurrent)
-	return h.versions(ctx, page, func(e *wire.SnapshotEdge, a *client.Attr, retained bool) error {
-		h.keeps = h.keeps || retained
-		switch {
-		case a == nil:
-		case a.ID.IsDir():
-			return unlessGone(h.addRemoved(ctx, e))
-		default:
-			return h.addFile(ctx, e, a, retained)
-		}
-		return nil
+	return h.workers.Run(ctx, func(ctx context.Context, g *treewalk.Group) error {
+		return h.versions(ctx, page, func(e *wire.SnapshotEdge, a *client.Attr, retained bool) error {
+			if retained {
+				h.keeps.Store(true)
+			}
+			switch {
+			case a == nil:
+			case a.ID.IsDir():
+				return g.Go(func() error { return unlessGone(h.addRemoved(ctx, e)) })
+			default:
+				return h.addFile(ctx, e, a, retained)
+			}
+			return nil
+		})
 	})
 }
 
@@ -79,7 +84,7 @@ func (h *history) addRemoved(ctx context.Context, e *wire.SnapshotEdge) error {
 	if err != nil {
 		return err
 	}
-	if !below.keeps && len(dir.GetPresences()) > 0 {
+	if !below.keeps.Load() && len(dir.GetPresences()) > 0 {
 		checker, err := h.checker()
 		if err != nil {
 			return err
@@ -88,12 +93,12 @@ func (h *history) addRemoved(ctx context.Context, e *wire.SnapshotEdge) error {
 		if err != nil {
 			return err
 		}
-		below.keeps = v.Stays()
+		below.keeps.Store(v.Stays())
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if below.keeps {
-		h.keeps = true
+	if below.keeps.Load() {
+		h.keeps.Store(true)
 		h.report.RetainedDirs++
 	} else {
 		h.report.DeletedDirs++
