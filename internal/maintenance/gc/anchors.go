@@ -14,21 +14,21 @@ import (
 
 // A tree does not contain the anchors of its hard links. So the collection of a tree follows the links that it meets.
 
-// noteRemovedLink keeps a link whose owning snapshot edge is about to be removed, for followRemovedLinks.
-func (t *tree) noteRemovedLink(dir eggs.InodeID, e *wire.SnapshotEdge) {
-	t.removedLinks[dir.Shard()] = append(t.removedLinks[dir.Shard()], &wire.EndedLink{Stub: e.Target, Anchor: e.Anchor})
-	t.linkShards[eggs.InodeID(e.Target).Shard()] = true
+// removedLink is a link whose owning snapshot edge is removed.
+type removedLink struct {
+	shard eggs.ShardID // of its directory
+	ended *wire.EndedLink
 }
 
 // followRemovedLinks makes sure that the anchors no longer count the removed links, and collects them.
-func (t *tree) followRemovedLinks(ctx context.Context) error {
-	byShard, anchors := t.removedLinks, map[eggs.InodeID]bool{}
-	t.removedLinks = map[eggs.ShardID][]*wire.EndedLink{}
+func (t *tree) followRemovedLinks(ctx context.Context, links []removedLink) error {
+	byShard, anchors := map[eggs.ShardID][]*wire.EndedLink{}, map[eggs.InodeID]bool{}
+	for _, l := range links {
+		byShard[l.shard] = append(byShard[l.shard], l.ended)
+		anchors[eggs.InodeID(l.ended.Anchor)] = true
+	}
 	for _, shard := range slices.Sorted(maps.Keys(byShard)) {
 		t.finishLinks(ctx, shard, byShard[shard])
-		for _, l := range byShard[shard] {
-			anchors[eggs.InodeID(l.Anchor)] = true
-		}
 	}
 	for _, anchor := range slices.Sorted(maps.Keys(anchors)) {
 		if err := t.followLink(ctx, anchor, 0); err != nil {
@@ -44,6 +44,8 @@ func (t *tree) followLink(ctx context.Context, anchor, stub eggs.InodeID) (err e
 	case p == nil:
 		err = t.visit(ctx, anchor, true)
 	case p.dir != 0: // otherwise allAnchors takes it
+		t.foundMu.Lock()
+		defer t.foundMu.Unlock()
 		p.links.Add(spill.Record{uint64(anchor), uint64(stub), p.pass})
 		t.hasLinks = true
 	}

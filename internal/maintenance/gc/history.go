@@ -38,7 +38,8 @@ type history struct {
 	unsure  bool      // some may go at any time, by what others do
 	retains bool      // some stay for named snapshots
 
-	verbs []*wire.Verb // to be sent: the edges that go
+	verbs []*wire.Verb  // to be sent: the edges that go
+	links []removedLink // of those edges, until they are sent
 }
 
 // collect removes what the policy does not keep, and then the directory itself if it was removed and nothing is left in
@@ -319,8 +320,8 @@ func (h *history) drop(ctx context.Context, e *wire.SnapshotEdge, c *wire.Cleara
 			return false, err
 		}
 	}
-	if e.Owned && e.Anchor != 0 && h.removedLink != nil {
-		h.removedLink(h.dir, e)
+	if e.Owned && e.Anchor != 0 && h.files != nil {
+		h.links = append(h.links, removedLink{h.dir.Shard(), &wire.EndedLink{Stub: e.Target, Anchor: e.Anchor}})
 	}
 	if remote {
 		return h.hardUnlink(ctx, e, c)
@@ -365,12 +366,14 @@ func (h *history) send(ctx context.Context) error {
 	return h.pass(ctx, nameless)
 }
 
-// pass passes files that have lost their last name to whoever destroys them.
+// pass passes files that have lost their last name to whoever destroys them, with the links that were removed.
 func (h *history) pass(ctx context.Context, ids []eggs.InodeID) error {
-	if h.files == nil || len(ids) == 0 {
+	links := h.links
+	h.links = nil
+	if h.files == nil || len(ids)+len(links) == 0 {
 		return nil
 	}
-	return h.files(ctx, ids)
+	return h.files(ctx, ids, links)
 }
 
 // oneByOne sends verbs by themselves and returns those that had an effect. Of each name it stops at the first edge that

@@ -132,11 +132,11 @@ func (p *lostPass) dropIfLost(ctx context.Context, h *history, e *wire.SnapshotE
 }
 
 // noteNameless reports the versions whose edges are gone, and has their files destroyed.
-func (p *lostPass) noteNameless(ctx context.Context, ids []eggs.InodeID) error {
+func (p *lostPass) noteNameless(ctx context.Context, ids []eggs.InodeID, links []removedLink) error {
 	for _, id := range ids {
 		if v, ok := p.dropped[id]; ok {
 			p.Discarded(v)
 		}
 	}
-	return p.addNameless(ctx, ids)
+	return p.addNameless(ctx, ids, links)
 }

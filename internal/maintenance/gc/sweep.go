@@ -10,6 +10,8 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/bug"
+	"eggsfs/internal/gate"
+	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
@@ -26,24 +28,30 @@ type collection struct {
 	g     *Collector
 	tally *tally
 	takes func(eggs.ShardID) bool
-	// files gets the files that have lost their last name; nil: the rounds of their shards find them.
-	files func(ctx context.Context, ids []eggs.InodeID) error
-	// removedLink gets the owning edges of hard links that go; nil: the rounds of their shards find the anchors.
-	removedLink func(dir eggs.InodeID, e *wire.SnapshotEdge)
-	snapshots   atomic.Pointer[retention.Checker] // see checker
+	// files gets the files that have lost their last name, and the hard links whose owning edges went with them.
+	// nil: the rounds of their shards find them.
+	files     func(ctx context.Context, ids []eggs.InodeID, links []removedLink) error
+	workers   *treewalk.Workers                 // nil: directories are visited one at a time in each shard
+	snapshots atomic.Pointer[retention.Checker] // see checker
+	times     [eggs.Shards]groupTime
 
 	mu          sync.Mutex
-	times       map[eggs.ShardID]eggs.Time // of the groups; versions that ended later are not looked at
-	unavailable [eggs.Shards]error         // why a shard did not answer a request about hard links
-	overBudget  []*wire.Attr               // see noteBudgets
+	unavailable [eggs.Shards]error // why a shard did not answer a request about hard links
+	overBudget  []*wire.Attr       // see noteBudgets
 
 	backupTimes [eggs.Shards]atomic.Pointer[[]*wire.BackupTime] // see backups
 
 	postponed shardBatches[*wire.Verb] // to be sent: until when directories need no visit
 }
 
+// groupTime is the time of a group in a collection. Versions that ended later are not looked at.
+type groupTime struct {
+	mu  gate.Mutex // held during the request, so that concurrent visits send only one
+	now eggs.Time
+}
+
 func newSweep(g *Collector, t *tally, takes func(eggs.ShardID) bool) *sweep {
-	c := &collection{g: g, tally: t, takes: takes, times: map[eggs.ShardID]eggs.Time{}}
+	c := &collection{g: g, tally: t, takes: takes}
 	return &sweep{collection: c, names: newNames()}
 }
 
@@ -128,11 +136,11 @@ func (s *sweep) visit(ctx context.Context, dir eggs.InodeID, early bool) error {
 
 // now returns a group's time, by the clock of its leader. It is the same for all directories of a collection.
 func (s *sweep) now(ctx context.Context, shard eggs.ShardID) (eggs.Time, error) {
-	s.mu.Lock()
-	now := s.times[shard]
-	s.mu.Unlock()
-	if now != 0 {
-		return now, nil
+	t := &s.times[shard]
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.now != 0 {
+		return t.now, nil
 	}
 	if err := s.g.limit.Wait(ctx); err != nil {
 		return 0, err
@@ -141,10 +149,8 @@ func (s *sweep) now(ctx context.Context, shard eggs.ShardID) (eggs.Time, error) 
 	if err != nil {
 		return 0, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.times[shard] = eggs.Time(reply.Time)
-	return s.times[shard], nil
+	t.now = eggs.Time(reply.Time)
+	return t.now, nil
 }
 
 // uncovered looks up the directories whose names no policy keeps, releases those that were removed, and returns the

@@ -1,13 +1,14 @@
 package gc
 
 import (
+	"cmp"
 	"context"
-	"maps"
-	"slices"
+	"sync"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/wire"
+	"eggsfs/internal/bug"
+	"eggsfs/internal/maintenance/treewalk"
 )
 
 // maxDepth bounds a tree: a path cannot name more.
@@ -25,15 +26,16 @@ func (g *Collector) CollectDir(ctx context.Context, dir eggs.InodeID) (Report, e
 	return r, r.err("gc.CollectDir")
 }
 
-// tree collects a tree, each directory after those below it.
+// tree collects a tree: several directories at a time, each after those below it.
 type tree struct {
 	*sweep
-	nameless  []eggs.InodeID // files that have lost their last name
-	destroyed *tally         // what became of them
+	destroyed *tally // what became of the files that have lost their last name
 
-	removedLinks map[eggs.ShardID][]*wire.EndedLink // by the shard of their directories
-	linkShards   [eggs.Shards]bool                  // those of their stubs
-	hasLinks     bool                               // it has added to Purge.links
+	foundMu      sync.Mutex     // guards the rest and Purge.links, while directories are visited concurrently
+	nameless     []eggs.InodeID // files that have lost their last name
+	removedLinks []removedLink
+	linkShards   [eggs.Shards]bool // those of their stubs
+	hasLinks     bool              // it has added to Purge.links
 }
 
 // collectTree has collect visit directories, then visits those in which more may go by that, and destroys the files.
@@ -42,13 +44,15 @@ func (g *Collector) collectTree(ctx context.Context, files *tally, collect func(
 	var sum tally
 	t := &tree{sweep: newSweep(g, &sum, allShards), destroyed: files}
 	t.files, t.names.descend = t.addNameless, true
-	t.removedLink, t.removedLinks = t.noteRemovedLink, map[eggs.ShardID][]*wire.EndedLink{}
+	t.workers = treewalk.NewWorkers(parallelDirs)
 	err := collect(t)
 	if err == nil {
 		err = t.collectUncovered(ctx)
 	}
 	if err == nil {
-		err = t.followRemovedLinks(ctx)
+		links := t.removedLinks
+		t.removedLinks = nil
+		err = t.followRemovedLinks(ctx, links)
 	}
 	if err == nil && t.hasLinks {
 		err = t.purgeAnchors(ctx)
@@ -57,7 +61,7 @@ func (g *Collector) collectTree(ctx context.Context, files *tally, collect func(
 		err = t.allAnchors(ctx)
 	}
 	if t.sendAllRemovals(ctx); err == nil {
-		err = t.destroyNameless(ctx)
+		err = t.destroyNameless(ctx, t.nameless)
 	}
 	if err == nil {
 		err = t.destroyUnshared(ctx)
@@ -72,49 +76,76 @@ func (s *sweep) collectUncovered(ctx context.Context) error {
 		if err != nil || len(dirs) == 0 {
 			return err
 		}
-		for _, d := range dirs {
-			if err := s.visit(ctx, d, true); err != nil && !refused(err) {
-				return err
+		err = s.workers.Run(ctx, func(ctx context.Context, g *treewalk.Group) (err error) {
+			for i := 0; i < len(dirs) && err == nil; i++ {
+				dir := dirs[i]
+				err = s.start(ctx, g, func() error { return s.visit(ctx, dir, true) })
 			}
+			return err
+		})
+		if err != nil {
+			return err
 		}
 	}
 }
 
-// addNameless keeps files for destroyNameless, a page at a time.
-func (t *tree) addNameless(ctx context.Context, ids []eggs.InodeID) error {
-	t.nameless = append(t.nameless, ids...)
-	if len(t.nameless) < page {
+// start runs the collection of a directory in a group, and ignores a refusal. Once the names are full it uses no
+// worker: each descent has a table of its own, and uses the workers within.
+func (s *sweep) start(ctx context.Context, g *treewalk.Group, collect func() error) error {
+	task := func() error {
+		if err := collect(); !refused(err) {
+			return err
+		}
 		return nil
 	}
-	if err := t.followRemovedLinks(ctx); err != nil {
-		return err
+	if s.names.isFull() {
+		return task()
 	}
-	return t.destroyNameless(ctx)
+	return g.Go(bug.Task(ctx, task))
 }
 
-// destroyNameless destroys the files that have lost their last name.
-func (t *tree) destroyNameless(ctx context.Context) error {
-	ids := t.nameless
-	t.nameless = nil
+// addNameless destroys files a page at a time. It first follows the links that came with them, since some of the files
+// are the stubs of these.
+func (t *tree) addNameless(ctx context.Context, ids []eggs.InodeID, links []removedLink) error {
+	t.foundMu.Lock()
+	for _, l := range links {
+		t.linkShards[eggs.InodeID(l.ended.Stub).Shard()] = true
+	}
+	ids, links = append(t.nameless, ids...), append(t.removedLinks, links...)
+	if len(ids) < page {
+		t.nameless, t.removedLinks = ids, links
+		t.foundMu.Unlock()
+		return nil
+	}
+	t.nameless, t.removedLinks = nil, nil
+	t.foundMu.Unlock()
+	if err := t.followRemovedLinks(ctx, links); err != nil {
+		return err
+	}
+	return t.destroyNameless(ctx, ids)
+}
+
+// destroyNameless destroys files that have lost their last name.
+func (t *tree) destroyNameless(ctx context.Context, ids []eggs.InodeID) error {
 	attrs, err := t.g.c.StatMany(ctx, ids)
 	if err != nil {
 		return err
 	}
 	small := make(map[eggs.ShardID][]eggs.InodeID)
-	var large []eggs.InodeID
+	var large dueFiles
 	for i, a := range attrs {
 		switch {
 		case a.ID != ids[i]: // another collector was faster, or it is a stub that DropLink has yet to delete
 		case a.Size <= smallFile:
 			small[a.ID.Shard()] = append(small[a.ID.Shard()], a.ID)
 		default:
-			large = append(large, a.ID)
+			large.add(ids[i : i+1])
 		}
 	}
-	for _, shard := range slices.Sorted(maps.Keys(small)) {
-		large = append(large, t.g.removeSmall(ctx, shard, small[shard], t.destroyed)...)
-	}
-	return t.g.destroyAll(ctx, large, t.destroyed)
+	t.g.eachShard(ctx, func(shard eggs.ShardID) bool { return small[shard] != nil }, func(shard eggs.ShardID) {
+		large.add(t.g.removeSmall(ctx, shard, small[shard], t.destroyed))
+	})
+	return t.g.destroyAll(ctx, large.take(1), t.destroyed)
 }
 
 // collect collects the directories that have a name in dir now, then dir itself.
@@ -122,13 +153,27 @@ func (t *tree) collect(ctx context.Context, dir eggs.InodeID, depth int) error {
 	if depth > maxDepth {
 		return eggs.E("gc.CollectDir", eggs.Loop, "the tree is too deep")
 	}
-	for e, err := range client.Entries(ctx, t.g.c, dir) {
-		if err != nil {
-			return err
+	if _, err := t.g.c.Policies(ctx, dir); err != nil { // once, and not by each of the subdirectories that inherit it
+		return err
+	}
+	var unlisted error // it must not cancel the others: the directory may merely be removed
+	err := t.workers.Run(ctx, func(ctx context.Context, g *treewalk.Group) error {
+		for e, err := range client.Entries(ctx, t.g.c, dir) {
+			if err != nil {
+				unlisted = err
+				break
+			}
+			if !e.Target.IsDir() && e.Anchor == 0 {
+				continue
+			}
+			if err := t.start(ctx, g, func() error { return t.entry(ctx, e, depth+1) }); err != nil {
+				return err
+			}
 		}
-		if err := t.entry(ctx, e, depth+1); err != nil && !refused(err) {
-			return err
-		}
+		return nil
+	})
+	if err = cmp.Or(err, unlisted); err != nil {
+		return err
 	}
 	return t.visit(ctx, dir, true)
 }
