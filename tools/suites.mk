@@ -224,6 +224,10 @@ bench-s3: build #- compare eggss3 with MinIO, versitygw over a folder and Seawee
 bench-interfaces: build #- copy files of 8 MiB to 4 GiB through the mount, the command, the Go package and S3, also with a node down (5 minutes a trial, as root; needs aws, minio, and 9 GiB in /dev/shm)
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --parts interfaces --baseline none
 
+bench-features: build-main build-s3 #- count the requests, round trips and CPU time of each feature on 500 and 5,000 files; BENCH_ROWS=undelete,go_* chooses rows (as root; needs rclone, rsync)
+	@tools/needs.sh fusermount3 ip rsync /usr/bin/rclone
+	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --parts features --baseline none --trials $(or $(BENCH_TRIALS),1)
+
 bench-networks: build-main build-s3 #- compare plain TCP, EggsFS, SeaweedFS and CephFS on shaped links, and overload the nodes' links; BENCH_PARTS=streams,column,small,overload (8 minutes, as root; needs weed, Ceph)
 	@tools/needs.sh fusermount3 ip tc
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --networks

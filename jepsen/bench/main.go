@@ -32,7 +32,8 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
   --tree N       files in the tree of the jobs, a multiple of 10 (BENCH_TREE, default 600, with --short 300)
   --parts LIST   only these (BENCH_PARTS): start,idle,library,metrics,mount,shared,list,jobs,listing,walks,dataset,
                  large,writers,cache,slow,failover. On request: s3, whose systems are eggss3, minio, versitygw and
-                 seaweeds3; and interfaces, whose systems are mount, mount4k, command, package, eggss3 and minio
+                 seaweeds3; interfaces, whose systems are mount, mount4k, command, package, eggss3 and minio; and
+                 features
   --systems LIST the file systems that the parts from mount to writers compare (BENCH_SYSTEMS):
                  library,mount,behind,direct,stale,loopback,plain, and seaweedfs,juicefs,writeback,cephfs (by default
                  only for dataset). behind, direct and stale are mounts with --write-behind, --direct-io and
@@ -46,6 +47,14 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
   --disks        instead: emulated hard disks, in one trial and as root. The parts are large,streams,small,overload,
                  and upkeep, which adds scrub, repair and erase to them. The systems are hdd,noclass, and on request
                  flashlog,seaweedfs,cephfs
+
+The part features needs root, rclone and rsync. It reports the requests of each row by method on standard error.
+
+  --rows LIST    patterns of its rows, such as undelete,go_* (BENCH_ROWS, default: all)
+  --sizes LIST   files in the tree (BENCH_SIZES, default 500,5000). Every fifth has 110 KB, and the others 2 KB
+  --shape NAME   of the tree (BENCH_SHAPE): wide, with 5 files in each directory of two levels (default); deep, with
+                 chains of 10 directories of 2 files; flat, one directory; or large, a file of 64 MiB for each 500
+  --delay TIME   added to each round trip of the client (BENCH_DELAY, default 5ms)
 
 The parts from mount to cache need root: servers and clients are on different hosts, so blocks use TLS. From mount to
 dataset, mounts work in a changeable home with a quota. A round trip takes about 0.4 ms from mount to listing, and
@@ -77,6 +86,7 @@ type env struct {
 	undo     []func() // what Close does, last first
 	begin    time.Time
 	made     *source // what the jobs copy, once it is made
+	plan     featurePlan
 
 	servers, clients place // of the daemons that this program starts itself
 	inHome           bool  // mounts of EggsFS work in a home directory
@@ -111,6 +121,7 @@ func run(args []string) int {
 	peers := f.Bool("peers", false, "")
 	networks := f.Bool("networks", false, "")
 	disks := f.Bool("disks", false, "")
+	plan := featureFlags(f)
 	if err := f.Parse(args); err != nil || f.NArg() > 0 {
 		return 2
 	}
@@ -134,7 +145,7 @@ func run(args []string) int {
 	default:
 		err = e.choose(*parts, *systems, *peers)
 	}
-	if err = cmp.Or(err, e.chooseTree(*tree)); err != nil {
+	if err = cmp.Or(err, e.chooseTree(*tree), e.chooseFeatures(plan)); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		return 2
 	}
@@ -175,6 +186,8 @@ func subprocess(args []string) func() error {
 		return func() error { return serveRank(os.Stdin, os.Stdout) }
 	case len(args) > 0 && args[0] == "copy":
 		return func() error { return copyFiles(args[1:]) }
+	case len(args) == 3 && args[0] == "load":
+		return func() error { return runLoad(args[1], args[2]) }
 	}
 	return nil
 }
@@ -198,7 +211,7 @@ func (e *env) choose(parts, systems string, peers bool) error {
 	if systems != "" {
 		e.systems, e.chosen = strings.Split(systems, ","), true
 	}
-	all = append(all, "s3", "interfaces") // they need programs that `make bench` does not build
+	all = append(all, "s3", "interfaces", "features") // they need programs that `make bench` does not build
 	for _, name := range e.parts {
 		if !slices.Contains(all, name) {
 			return fmt.Errorf("no part is called %q; there are %s", name, strings.Join(all, ", "))
@@ -267,6 +280,7 @@ func (e *env) all(ctx context.Context, baseline string) error {
 	e.part(ctx, "slow", "Slow disks", e.slowDisk)
 	e.part(ctx, "s3", "S3", e.s3)
 	e.part(ctx, "interfaces", "Copies through each interface", e.interfaces)
+	e.part(ctx, "features", "Features on many files", e.features)
 	// One turn of failover has all its trials.
 	e.againstBaseline(ctx, "failover", "Failover: every one of 256 shards takes a write again", 1, e.failover)
 	return nil

@@ -10,7 +10,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) == 2 && os.Args[1] == "rank" { // started by a test
+	if subprocess(os.Args[1:]) != nil { // started by a test
 		os.Exit(run(os.Args[1:]))
 	}
 	os.Exit(m.Run())
