@@ -96,8 +96,8 @@ func (e *env) chooseFeatures(c *featureChoice) (err error) {
 
 // features measures the rows of the plan. Each size and trial has a new cluster.
 func (e *env) features(ctx context.Context, title string) error {
-	e.rep.describe("features", fmt.Sprintf("a %s tree, and a delay of %s. All figures but the time are for each item",
-		e.plan.shape, e.plan.delay))
+	e.rep.describe("features", fmt.Sprintf("a %s tree, a delay of %s, and no garbage collection or backups in the "+
+		"background. All figures but the time are for each item", e.plan.shape, e.plan.delay))
 	var turns []turn
 	for _, files := range e.plan.sizes {
 		label := plural(files, "file")
