@@ -9,6 +9,9 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
+	"eggsfs/internal/gate"
+	"eggsfs/internal/lru"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
@@ -21,6 +24,9 @@ type leased struct {
 	dirty   dirtyCache // set before the first request
 	written *writtenDirs
 	pins    atomic.Bool // the client's user pins directories
+
+	fetches  gate.Flights[eggs.InodeID]
+	unshared lru.Cache[eggs.InodeID, struct{}] // their last fetch would not have served other callers
 }
 
 // dirtyCache is what leased needs from the layer above it, which may apply changes to the cache before it sends them.
@@ -44,6 +50,7 @@ func (neverDirty) awaitHolder(*holder)                              {}
 
 func newLeased(c *Client, below metadata) *leased {
 	l := &leased{metadata: below, c: c, dirty: neverDirty{}, written: newWrittenDirs()}
+	l.unshared = lru.New[eggs.InodeID, struct{}](capacity.Of(maxUnsharedDirs))
 	l.holder.Store(newHolder(l))
 	return l
 }
@@ -64,16 +71,16 @@ func (l *leased) lookupName(ctx context.Context, dir eggs.InodeID, name string) 
 func (l *leased) findName(ctx context.Context, h *holder, dir eggs.InodeID, name string) (Entry, error) {
 	var cached lease.Entry[Attr]
 	hash := eggs.NameHash(name)
-	if h.hit(ctx, dir, func() (state lease.State, left time.Duration) {
-		cached, state, left = cacheOf(h).Lookup(uint64(dir), name, hash)
-		return state, left
-	}) {
+	got, hit, err := l.readOrFetch(ctx, h, dirQuery{dir: dir, name: name}, func() (s lease.State, left time.Duration) {
+		cached, s, left = cacheOf(h).Lookup(uint64(dir), name, hash)
+		return s, left
+	})
+	if hit {
 		if cached.Target == 0 {
 			return Entry{}, eggs.NotExist
 		}
 		return entryFrom(cached), nil
 	}
-	got, err := h.browse(ctx, &wire.Browse{Dir: uint64(dir), Name: name})
 	if got == nil {
 		if err == nil {
 			l.written.note(dir, nil)
@@ -132,16 +139,19 @@ func (l *leased) cachedAttr(id eggs.InodeID) (Attr, bool) {
 // stat leases a directory or a moved file. A file's attributes are cached only if its directory is leased.
 func (l *leased) stat(ctx context.Context, id eggs.InodeID) (a Attr, err error) {
 	h := l.holder.Load()
-	if h.hit(ctx, id, func() (state lease.State, left time.Duration) {
+	read := func() (state lease.State, left time.Duration) {
 		a, state, left = cacheOf(h).Attr(uint64(id))
 		return state, left
-	}) {
-		return a, nil
 	}
 	if id.IsDir() {
-		if got, err := h.browse(ctx, &wire.Browse{Dir: uint64(id), Limit: 1}); got != nil || err != nil {
+		switch got, hit, err := l.readOrFetch(ctx, h, dirQuery{dir: id, limit: 1}, read); {
+		case hit:
+			return a, nil
+		case got != nil || err != nil:
 			return attrOf(got.GetDir()), err
 		}
+	} else if h.hit(ctx, id, read) {
+		return a, nil
 	} else if name := cacheOf(h).Moved(uint64(id)); name.Dir != 0 {
 		h.renewSoon(eggs.InodeID(name.Dir).Shard().Group(), name.Left)
 		e := Entry{Target: id}
@@ -202,10 +212,12 @@ func (l *leased) readDir(ctx context.Context, dir eggs.InodeID, after uint64, li
 	var cached []lease.Entry[Attr]
 	var end bool
 	h := l.holder.Load()
-	if h.hit(ctx, dir, func() (state lease.State, left time.Duration) {
+	q := dirQuery{dir: dir, after: after, limit: limit}
+	got, hit, err := l.readOrFetch(ctx, h, q, func() (state lease.State, left time.Duration) {
 		cached, end, state, left = cacheOf(h).List(uint64(dir), after, limit)
 		return state, left
-	}) {
+	})
+	if hit {
 		a, err := l.stat(ctx, dir)
 		entries := make([]Entry, len(cached))
 		for i, e := range cached {
@@ -216,7 +228,6 @@ func (l *leased) readDir(ctx context.Context, dir eggs.InodeID, after uint64, li
 		}
 		return dirPage{entries, a.Owner, end}, err
 	}
-	got, err := h.browse(ctx, &wire.Browse{Dir: uint64(dir), After: after, Limit: uint32(limit)})
 	if got == nil {
 		if err == nil {
 			return l.metadata.readDir(ctx, dir, after, limit, attrs)

@@ -1,4 +1,4 @@
-// Package gate holds operations back: for a bounded time, or while another has a lock.
+// Package gate holds operations back: for a bounded time, while another has a lock, or while the same one is in flight.
 package gate
 
 import (
