@@ -173,6 +173,9 @@ func (c *Client) subdirNames(ctx context.Context, dir eggs.InodeID) (all []Entry
 }
 
 // Mkdir creates a directory, through the coordinator. Kind Exist.
+//
+// With o.Beside it asks for the shard of that inode, unless the policy shards decides. With o.Unregistered it takes no
+// delegation of the directory, which saves a request when that is removed.
 func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o CreateOptions) (
 	Attr, error,
 ) {
@@ -189,8 +192,13 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	}
 	mkdir := &wire.Mkdir{Dir: uint64(dir), Name: name, Mode: p.Mode, Uid: o.UID, Gid: p.GID, Xattrs: p.namedValues()}
 	c.chooseShard(ctx, mkdir)
+	if mkdir.Near == 0 && !mkdir.Spread {
+		mkdir.Near = uint64(o.Beside)
+	}
 	if private.Options(&o).ChangeableFiles && c.registrations.TakesDelegations() {
 		mkdir.Delegate = &wire.Delegate{Postpones: true} // registration.Table.Transact completes it
+	} else if o.Unregistered {
+		mkdir.Delegate = &wire.Delegate{}
 	}
 	reply, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: mkdir}})
 	if err != nil {

@@ -131,7 +131,7 @@ type joinTarget struct {
 // beginJoin constructs the file, or finds the one that an earlier call has begun.
 func (c *Client) beginJoin(ctx context.Context, dir eggs.InodeID, name string, parts []Part) (*joinTarget, error) {
 	j := &joinTarget{c: c, dir: dir, name: name, parts: parts}
-	if len(j.next()) < len(parts) {
+	if !IsAtomicJoin(parts) {
 		d, err := c.direct.stat(ctx, dir)
 		if err != nil {
 			return nil, err
@@ -174,15 +174,28 @@ func (j *joinTarget) scrap(ctx context.Context) {
 	}
 }
 
-// next returns the parts that the next request joins.
-func (j *joinTarget) next() []Part {
+// firstRequest returns as many of the first parts as one request joins.
+func firstRequest(parts []Part) []Part {
 	size := int64(0)
-	for i, p := range j.parts {
+	for i, p := range parts {
 		if size += p.Size; i == joinParts || i > 0 && size > joinBytes {
-			return j.parts[:i]
+			return parts[:i]
 		}
 	}
-	return j.parts
+	return parts
+}
+
+// joinVerbs append parts of dir to a file under construction that has some size. It also returns the new size.
+func joinVerbs(file eggs.InodeID, cookie []byte, size int64, dir eggs.InodeID, parts []Part) ([]*wire.Verb, int64) {
+	var verbs []*wire.Verb
+	for _, p := range parts {
+		verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_JoinFile{JoinFile: &wire.JoinFile{
+			File: uint64(file), Cookie: cookie, Offset: uint64(size),
+			Dir: uint64(dir), Name: p.Name, Target: uint64(p.ID),
+		}}})
+		size += p.Size
+	}
+	return verbs, size
 }
 
 // run joins the parts and links the file with the last of them, in one request if that is enough.
@@ -202,15 +215,8 @@ func (j *joinTarget) run(ctx context.Context, o JoinOptions, permissions Permiss
 		return eggs.E("", eggs.Conflict, "other parts are being joined")
 	}
 	for {
-		some := j.next()
-		var verbs []*wire.Verb
-		for _, p := range some {
-			verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_JoinFile{JoinFile: &wire.JoinFile{
-				File: uint64(j.id), Cookie: j.cookie, Offset: uint64(at),
-				Dir: uint64(j.dir), Name: p.Name, Target: uint64(p.ID),
-			}}})
-			at += p.Size
-		}
+		some := firstRequest(j.parts)
+		verbs, size := joinVerbs(j.id, j.cookie, j.size, j.dir, some)
 		j.parts = j.parts[len(some):]
 		if len(j.parts) == 0 {
 			verbs = append(verbs, j.linkVerbs(o, permissions)...)
@@ -224,7 +230,7 @@ func (j *joinTarget) run(ctx context.Context, o JoinOptions, permissions Permiss
 		if err != nil || len(j.parts) == 0 {
 			return err
 		}
-		j.size, j.recorded = at, true
+		j.size, j.recorded = size, true
 	}
 }
 
