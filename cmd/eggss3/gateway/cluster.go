@@ -67,16 +67,6 @@ func (c cluster) Open(ctx context.Context, id eggs.InodeID) (client.Reader, erro
 	return c.Client.Open(asFlowUser(ctx), id)
 }
 
-func (c cluster) Join(
-	ctx context.Context, dir eggs.InodeID, name string, parts []client.Part, o client.JoinOptions,
-) (client.Attr, error) {
-	parts = slices.Clone(parts)
-	for i := range parts {
-		parts[i].Name = strings.Clone(parts[i].Name)
-	}
-	return c.Client.Join(ctx, dir, strings.Clone(name), parts, o)
-}
-
 func (c cluster) Undelete(ctx context.Context, dir eggs.InodeID, v client.Version, as string, replace bool) error {
 	v.Name = strings.Clone(v.Name)
 	return c.Client.Undelete(ctx, dir, v, strings.Clone(as), replace)

@@ -106,7 +106,7 @@ func TestCompleteInterruptedWhileStaged(t *testing.T) {
 		in.IfMatch = u.store("a", "old")
 		up, err := u.upload(u.ctx, "bkt", "a", *in.UploadId)
 		u.must(err)
-		what, err := u.plan(u.ctx, up, in)
+		what, _, err := u.plan(u.ctx, up, in)
 		u.must(err)
 		_, err = u.join(u.ctx, up, place{name: "a"}, what)
 		u.must(err)

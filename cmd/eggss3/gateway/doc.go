@@ -20,6 +20,14 @@
 // TOP is the directory that --dir names, the root by default. No part of a key may be ".eggss3" or ".eggss3-UPLOAD",
 // and no list shows these names. The TOP of one gateway may lie in a bucket of another.
 //
+// # Concurrent requests
+//
+// Requests that need the same missing directory send one mkdir: see Gateway.findOrMake. Those that read the same
+// directory share the client library's lease of it. No request gets the result of another, so each has its own rights.
+//
+// An upload's directory is made in the shard of its key's directory. One request then joins the parts and gives the
+// object its key. Otherwise a completion takes several steps, which any gateway can resume: see multipart_complete.go.
+//
 // # Permissions of files
 //
 // A request of an account that has a user has a Person, and can do to a file only what that user can on a mount.
