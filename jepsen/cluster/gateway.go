@@ -24,7 +24,7 @@ type Gateway struct {
 
 // StartGateway adds an account, and calls ServeS3.
 func (c *Cluster) StartGateway(ctx context.Context) (g Gateway, err error) {
-	path, flags := c.gatewayCommand()
+	path, flags := c.gatewayCommand(c.cfg.Bin)
 	var stderr strings.Builder
 	add := exec.CommandContext(ctx, path, slices.Concat(flags, strings.Fields("user add jepsen --admin -o json"))...)
 	add.Env, add.Stderr = c.env(), &stderr
@@ -39,18 +39,23 @@ func (c *Cluster) StartGateway(ctx context.Context) (g Gateway, err error) {
 	return g, err
 }
 
-func (c *Cluster) gatewayCommand() (path string, flags []string) {
-	return filepath.Join(c.cfg.Bin, "eggss3"), append(c.ClientFlags(), "--config", os.DevNull)
+func (c *Cluster) gatewayCommand(bin string) (path string, flags []string) {
+	return filepath.Join(bin, "eggss3"), append(c.ClientFlags(), "--config", os.DevNull)
 }
 
 // ServeS3 starts eggss3 on a loopback address, and waits until it is ready. Its buckets are the directories in the
 // root. It runs until Close or KillGateway; a cluster can have one.
 func (c *Cluster) ServeS3(ctx context.Context) (url string, err error) {
+	return c.ServeS3Of(ctx, c.cfg.Bin)
+}
+
+// ServeS3Of is ServeS3 with the eggss3 in the folder bin.
+func (c *Cluster) ServeS3Of(ctx context.Context, bin string) (url string, err error) {
 	addr, err := FreeAddr()
 	if err != nil {
 		return "", err
 	}
-	path, flags := c.gatewayCommand()
+	path, flags := c.gatewayCommand(bin)
 	p, err := startChild(procs.Command{
 		Name: "the gateway", Path: path, Args: append(flags, "--listen", addr), Env: c.env(),
 		Log: filepath.Join(c.cfg.Dir, "eggss3.log"),

@@ -32,8 +32,8 @@ type release struct {
 // TestUpgradeFromRelease: a cluster of each release comes to the binaries of this checkout.
 //
 // The last release is upgraded node by node while clients work: see upgradeFrom, shareDuringUpgrade, rollBackWithHold,
-// undeleteAfterUpgrade and featuresDuringUpgrade. Earlier releases are migrated: see migrateFrom. The one before the
-// last also goes through that without a stop: see upgradeThrough.
+// undeleteAfterUpgrade, featuresDuringUpgrade and uploadsAcrossReleases. Earlier releases are migrated: see
+// migrateFrom. The one before the last also goes through that without a stop: see upgradeThrough.
 //
 // EGGS_UPGRADE_FROM chooses releases, separated by commas. The default is all.
 func TestUpgradeFromRelease(t *testing.T) {
@@ -61,6 +61,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 		part("hold-", rollBackWithHold)
 		part("undelete-", undeleteAfterUpgrade)
 		part("features-", featuresDuringUpgrade)
+		part("uploads-", uploadsAcrossReleases)
 	}
 	if !ran {
 		t.Errorf("no part was selected; these releases have the parts %v", parts)
