@@ -15,7 +15,9 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/usage"
+	"eggsfs/internal/model/retention"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -101,7 +103,7 @@ func TestUploadRequests(t *testing.T) {
 		return u.w.Count(wire.MethodShard) - toShards, u.w.Count(wire.MethodCdc) - toCoordinator
 	}
 	// The first upload also opens a session, leases ids and makes the key's directory.
-	for i, want := range [][2]int{{6, 4}, {4, 3}} {
+	for i, want := range [][2]int{{6, 3}, {4, 2}} {
 		if toShards, toCoordinator := upload(fmt.Sprint("new/", i)); toShards > want[0] || toCoordinator > want[1] {
 			t.Errorf("upload %d: %d requests to shards and %d to the coordinator, want at most %v",
 				i, toShards, toCoordinator, want)
@@ -179,4 +181,102 @@ func TestCompleteInFullBucket(t *testing.T) {
 	}
 	_, _, err := u.CompleteMultipartUpload(u.ctx, in)
 	u.must(err)
+}
+
+// TestUploadTellsNoCollector: each upload made the collectors revisit all directories that retain anything.
+func TestUploadTellsNoCollector(t *testing.T) {
+	for _, versioned := range []bool{false, true} {
+		u := newUploads(t)
+		if versioned {
+			u.must(u.w.operator().SetPolicy(u.ctx, u.dir, retention.Tags(retention.UntilDeleted), 0))
+		}
+		notice := func() int64 {
+			facts, err := clusterfacts.Fetch(u.ctx, u.w.operator())
+			u.must(err)
+			return facts.GetPolicies()
+		}
+		before := notice()
+		for _, key := range []string{"a", "b/c"} {
+			_, _, err := u.CompleteMultipartUpload(u.ctx, u.onePart(key, "x"))
+			u.must(err)
+		}
+		if notice() != before {
+			t.Errorf("versioned %v: an upload has told all collectors", versioned)
+		}
+	}
+}
+
+// TestCompleteBesidePlan: one request has found no plan. Another, as of a gateway of 0.9, then stores a plan with a
+// different part, and joins it. Only one may succeed.
+func TestCompleteBesidePlan(t *testing.T) {
+	u := newUploads(t)
+	id := u.begin("a")
+	first, second := completion("a", id, u.put("a", id, 1, "one")), completion("a", id, u.put("a", id, 2, "two"))
+	up, err := u.upload(u.ctx, "bkt", "a", id)
+	u.must(err)
+	p, _ := placeOf("a")
+	planA, _, err := u.plan(u.ctx, up, first)
+	u.must(err)
+	planB, _, err := u.plan(u.ctx, up, second)
+	u.must(err)
+	u.must(u.writePlan(u.ctx, up, planB))
+	_, err = u.assemble(u.ctx, up, p, planB)
+	u.must(err)
+	_, errA := u.joinInPlace(u.ctx, up, p, first, planA)
+	_, errB := u.publish(u.ctx, up, p, second)
+	if _, body := u.object("/bkt/a"); errA == nil && errB == nil {
+		t.Errorf("two completions of one upload have succeeded; the object is %q", body)
+	}
+}
+
+// TestCompleteOverOddTargets completes in one request over a hard link, and over a file of another shard.
+func TestCompleteOverOddTargets(t *testing.T) {
+	for _, ifMatch := range []bool{false, true} {
+		u := newUploads(t)
+		op := u.w.operator()
+		far := u.dir + 1
+		for far.Shard() == u.dir.Shard() {
+			far++
+		}
+		other, err := op.Mkdir(u.ctx, u.dir, "other", client.CreateOptions{Mode: 0o755, Beside: far})
+		u.must(err)
+		memcluster.Put(t, op, other.ID, "moved", 10)
+		u.must(op.Rename(u.ctx, other.ID, "moved", u.dir, "moved", false))
+		memcluster.Put(t, op, other.ID, "linked", 10)
+		_, err = op.Link(u.ctx, other.ID, "linked", u.dir, "link")
+		u.must(err)
+		for _, key := range []string{"moved", "link"} {
+			in := u.onePart(key, "new")
+			if ifMatch {
+				head, err := u.HeadObject(u.ctx, &s3.HeadObjectInput{Bucket: pointer("bkt"), Key: &key})
+				u.must(err)
+				in.IfMatch = new(strings.Trim(*head.ETag, `"`))
+			}
+			if _, _, err := u.CompleteMultipartUpload(u.ctx, in); err != nil {
+				t.Errorf("%s, If-Match %v: %v", key, ifMatch, err)
+			} else if _, body := u.object("/bkt/" + key); body != "new" {
+				t.Errorf("%s is %q", key, body)
+			}
+		}
+		if _, body := u.object("/bkt/other/linked"); len(body) != 10 {
+			t.Errorf("the other name has %q", body)
+		}
+		memcluster.Check(t, op)
+	}
+}
+
+// TestUploadsSpreadDirectories: the directories that uploads make for their keys must not fill one shard.
+func TestUploadsSpreadDirectories(t *testing.T) {
+	u := newUploads(t)
+	shards := map[eggs.ShardID]int{}
+	for i := range 30 {
+		_, _, err := u.CompleteMultipartUpload(u.ctx, u.onePart(fmt.Sprintf("p%d/a", i), "x"))
+		u.must(err)
+		a, err := u.c.Walk(u.ctx, fmt.Sprint("/bkt/p", i))
+		u.must(err)
+		shards[a.ID.Shard()]++
+	}
+	if len(shards) < 8 {
+		t.Errorf("30 directories are in %d shards", len(shards))
+	}
 }
