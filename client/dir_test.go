@@ -227,3 +227,16 @@ func TestListingWithoutFileShard(t *testing.T) {
 		}
 	})
 }
+
+// TestChangeAttrOfRemovedDirectory: chmod -R stopped with "read-only" if another client removed a subdirectory that it
+// had listed.
+func TestChangeAttrOfRemovedDirectory(t *testing.T) {
+	_, c := newCluster(t, memcluster.Config{})
+	dir, mode := mkdir(t, c, eggs.Root, "dir"), client.SetAttr{Mode: new(uint32(0o700))}
+	must(t, c.ChangeAttr(bg, dir, mode))
+	if a, err := c.Stat(bg, dir); err != nil || a.Mode != 0o700 {
+		t.Errorf("mode %o, %v", a.Mode, err)
+	}
+	must(t, c.Rmdir(bg, eggs.Root, "dir"))
+	wantKind(t, c.ChangeAttr(bg, dir, mode), eggs.NotExist)
+}
