@@ -1,6 +1,8 @@
 package eggsfs_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"strings"
@@ -9,6 +11,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -106,4 +109,49 @@ func TestEvalSymlinksIsLinear(t *testing.T) {
 	if queries := w.Count(wire.MethodShardQuery) - before; queries > 3*depth {
 		t.Errorf("%d queries for %d directories", queries, depth)
 	}
+}
+
+// TestContextEndsCachedCalls: a program that polls for a file relies on its context to end the wait.
+func TestContextEndsCachedCalls(t *testing.T) {
+	withCache(t, func(t *testing.T, w *memcluster.World, cached, other *eggsfs.FS) {
+		for name, fsys := range map[string]*eggsfs.FS{"without the cache": other, "with the cache": cached} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			var err error
+			for range 600 {
+				if _, err = fsys.WithContext(ctx).Stat("a/b/done"); !errors.Is(err, fs.ErrNotExist) {
+					break
+				}
+				time.Sleep(20 * time.Millisecond)
+			}
+			cancel()
+			if !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("%s: 11 s after the deadline Stat says: %v", name, err)
+			}
+			if _, err := fsys.WithContext(ctx).ReadDir("a/b"); err == nil {
+				t.Errorf("%s: ReadDir succeeds after the deadline", name)
+			}
+			if _, err := fsys.WithContext(ctx).ReadFile("a/b/f"); err == nil {
+				t.Errorf("%s: ReadFile succeeds after the deadline", name)
+			}
+		}
+	})
+}
+
+// TestSysIsACopy: a program that changes the attributes that it was given must not change the cache.
+func TestSysIsACopy(t *testing.T) {
+	withCache(t, func(t *testing.T, w *memcluster.World, cached, _ *eggsfs.FS) {
+		c := w.Client()
+		dir := memcluster.Mkdir(t, c, eggs.Root, "new")
+		must(t, c.SetXattr(t.Context(), memcluster.Put(t, c, dir, "f", 0), "user.k", []byte("v"), false, false))
+		for range 3 {
+			info, err := cached.Stat("new/f")
+			must(t, err)
+			xattrs := info.Sys().(*client.Attr).Xattrs
+			if string(xattrs["user.k"]) != "v" {
+				t.Fatalf("the attributes are %q", xattrs)
+			}
+			xattrs["user.k"][0] = 'x'
+			delete(xattrs, "user.k")
+		}
+	})
 }

@@ -3,12 +3,15 @@ package eggsfs
 import (
 	"io"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -156,8 +159,17 @@ func (i *info) Name() string       { return i.name }
 func (i *info) Size() int64        { return i.a.Size }
 func (i *info) ModTime() time.Time { return i.a.Mtime.Std() }
 func (i *info) IsDir() bool        { return i.a.ID.IsDir() }
-func (i *info) Sys() any           { return &i.a }
 func (i *info) String() string     { return fs.FormatFileInfo(i) }
+
+// Sys returns a copy of the attributes, whose maps and slices the cache may share.
+func (i *info) Sys() any {
+	a := i.a
+	a.Xattrs, a.Holes, a.Policies = maps.Clone(a.Xattrs), slices.Clone(a.Holes), proto.CloneOf(a.Policies)
+	for name, value := range a.Xattrs {
+		a.Xattrs[name] = slices.Clone(value)
+	}
+	return &a
+}
 
 // Mode returns all permissions for a symlink, as on any system: those of its target count.
 func (i *info) Mode() fs.FileMode {

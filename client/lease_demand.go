@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
 
@@ -30,14 +31,36 @@ type onDemand struct {
 func (d *onDemand) hasBegun() bool { return d.lookups.Load() > unleasedLookups }
 
 func (d *onDemand) lookupName(ctx context.Context, dir eggs.InodeID, name string) (Entry, error) {
+	if err := ended(ctx); err != nil {
+		return Entry{}, err
+	}
 	d.lookups.Add(1)
 	return d.leased.lookupName(ctx, dir, name)
+}
+
+func (d *onDemand) stat(ctx context.Context, id eggs.InodeID) (Attr, error) {
+	if err := ended(ctx); err != nil {
+		return Attr{}, err
+	}
+	return d.leased.stat(ctx, id)
+}
+
+// ended returns the error of a request whose context has ended, or nil. A program that polls for a name relies on that
+// error, which a hit in the cache would never return.
+func ended(ctx context.Context) error {
+	if ctx.Err() == nil {
+		return nil
+	}
+	return rpc.TimeoutError(ctx, false, nil)
 }
 
 // readDir notes the listing, so that the lookups of a walk by paths lease directories ahead of it.
 func (d *onDemand) readDir(ctx context.Context, dir eggs.InodeID, after uint64, limit int, attrs bool) (
 	dirPage, error,
 ) {
+	if err := ended(ctx); err != nil {
+		return dirPage{}, err
+	}
 	page, err := d.leased.readDir(ctx, dir, after, limit, attrs)
 	if err == nil && after < eggs.FirstNameHash {
 		d.holder.Load().noteListed(dir, page.owner)
@@ -66,7 +89,10 @@ func (d *onDemand) close() error {
 // Usage, Retained and Stored change without a recall. A directory that no longer exists gets ID 0, as in StatMany.
 func RefreshUsage(ctx context.Context, from API, attrs []Attr) error {
 	c, isClient := from.(*Client)
-	if !isClient || c.onDemand == nil || !c.onDemand.hasBegun() {
+	if !isClient || c.leased == nil {
+		return nil
+	}
+	if d := c.leased.demand; d == nil || !d.hasBegun() {
 		return nil
 	}
 	var at []int

@@ -23,6 +23,7 @@ type leased struct {
 	holder  atomic.Pointer[holder]
 	dirty   dirtyCache // set before the first request
 	written *writtenDirs
+	demand  *onDemand   // the layer above; nil unless leases begin on demand
 	pins    atomic.Bool // the client's user pins directories
 
 	fetches  gate.Flights[eggs.InodeID]

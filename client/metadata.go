@@ -73,8 +73,8 @@ func (c *Client) stackLayers() {
 	case c.o.Lease:
 		c.meta = namespace{c.leased}
 	default:
-		c.onDemand = &onDemand{leased: c.leased}
-		c.meta = namespace{c.onDemand}
+		c.leased.demand = &onDemand{leased: c.leased}
+		c.meta = namespace{c.leased.demand}
 	}
 }
 
