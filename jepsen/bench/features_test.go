@@ -23,15 +23,15 @@ type requestBound struct{ queries, changes float64 }
 var leftOut = requestBound{-1, -1}
 
 // requestBounds are for a wide tree of 100 files. A snapshot of all shards adds over 6 changes for each of its items.
-// The margins cover chance: a directory in another shard than its parent costs more requests, and the 16 callers of S3
-// race to fetch and make directories.
+// The margins cover chance: a directory in another shard than its parent costs more requests, and a lease may
+// expire on a busy machine.
 var requestBounds = map[string]requestBound{
 	"fsck":    {0.1, 0.1},
 	"backup":  {0.1, 0.1},
 	"restore": {0.1, 0.1},
 
 	"put":              {0.5, 2.2},
-	"put_again":        {2.2, 1.2},
+	"put_again":        {0.8, 0},
 	"get":              {1.2, 0},
 	"get_again":        {0.3, 0},
 	"cp":               {1.8, 3},
@@ -39,18 +39,18 @@ var requestBounds = map[string]requestBound{
 	"find":             {0.3, 0},
 	"du":               {0.1, 0},
 	"du_owner":         {0.4, 0},
-	"cat":              {10, 0},
-	"chmod":            {1.5, 1.2},
-	"chown":            {1.5, 1.2},
-	"scrub":            {2.2, 0},
+	"cat":              {2, 0},
+	"chmod":            {0.5, 1.2},
+	"chown":            {0.5, 1.2},
+	"scrub":            {1.3, 0},
 	"rm":               {0.4, 1},
-	"rm_names":         {22, 1.2},
+	"rm_names":         {1.2, 1.2},
 	"undelete_dry":     {3.2, 0},
-	"undelete":         {5, 2.2},
+	"undelete":         {3, 1.6},
 	"snapshot_make":    {0.3, 6.5},
 	"snapshot_diff":    {3.3, 6.5},
 	"snapshot_restore": {6.5, 9.5},
-	"rewrite":          {9, 0.5},
+	"rewrite":          {5.5, 0.5},
 	"gc":               {1.5, 1.1},
 
 	"store_copy":    {2.2, 6.5},
@@ -61,21 +61,21 @@ var requestBounds = map[string]requestBound{
 	"mirror_again":  leftOut,
 	"mirror_verify": {4.5, 0},
 
-	"go_walk":   {2.2, 0},
-	"go_read":   {10, 0},
-	"go_read16": {10, 0},
-	"go_readat": {10, 0},
-	"go_write":  {22, 2.5},
+	"go_walk":   {1, 0},
+	"go_read":   {2, 0},
+	"go_read16": {2.5, 0},
+	"go_readat": {2, 0},
+	"go_write":  {1.5, 2.2},
 	"go_remove": {0.4, 1},
 
-	"s3_put":       {8, 6},
+	"s3_put":       {5, 2.5},
 	"s3_list":      {0.5, 0},
-	"s3_head":      {3, 0},
-	"s3_get":       {4, 0},
-	"s3_get_again": {2, 0},
-	"s3_range":     {4, 0},
-	"s3_copy":      {15, 8},
-	"s3_multipart": {120, 30},
+	"s3_head":      {0.8, 0},
+	"s3_get":       {1.8, 0},
+	"s3_get_again": {1.3, 0},
+	"s3_range":     {1.8, 0},
+	"s3_copy":      {8, 2.5},
+	"s3_multipart": {60, 12},
 	"s3_delete":    {6, 2.5},
 
 	"mount_ls":    {0.3, 0},

@@ -383,6 +383,7 @@ func TestPostponedTooLong(t *testing.T) {
 			Dir: uint64(a), Until: int64(eggs.TimeOf(time.Now().Add(24 * time.Hour))), Ctime: int64(is.Ctime),
 		}}})
 		require.NoError(t, err)
+		require.NoError(t, c.SetPolicy(bg, eggs.Root, memcluster.Policy(0, 0), 0)) // so that a collector visits all
 
 		var looks, rounds atomic.Int32 // at a; begun after that
 		o := &watcher{Operator: w.Client(), saw: func(q *wire.ShardQuery) {
