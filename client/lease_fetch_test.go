@@ -13,6 +13,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -140,5 +141,30 @@ func TestLargeDirectoryIsNotShared(t *testing.T) {
 			t.Error("the second lookup has waited for the first")
 		}
 		first.Wait()
+	})
+}
+
+// TestPrefetchOfSeveralPages: the misses of concurrent callers earn more names than one answer has. All were counted as
+// listed, so prefetching ended after a few pages, and each further name cost a query.
+func TestPrefetchOfSeveralPages(t *testing.T) {
+	needs.Time(t)
+	bubble.Run(t, func(t *testing.T) {
+		const files, callers = 12_000, 600
+		d := newColdDir(t, files)
+		d.delayAnswers(files)
+		before := d.w.Count(wire.MethodShardQuery)
+		var all sync.WaitGroup
+		for caller := range callers {
+			all.Go(func() { d.find(caller) })
+		}
+		all.Wait()
+		d.find(callers) // it starts the listing that the others have earned
+		time.Sleep(10 * fetchDelay)
+		for i := range files {
+			d.find(i)
+		}
+		if n := d.w.Count(wire.MethodShardQuery) - before; n > callers+files/20 {
+			t.Errorf("%d queries for %d names", n, files)
+		}
 	})
 }

@@ -11,10 +11,10 @@ const (
 	subdirThreshold = 4    // misses before prefetching starts; "cd a/b/c" stays below it
 	subdirWindow    = 1024 // entries that are searched for subdirectories
 
-	nameThreshold    = 8      // misses in a large directory before prefetching starts
-	namesPerMiss     = 256    // names prefetched per miss; both cost about the same
-	maxPrefetchNames = 60_000 // per directory: a quarter of the cache
-	maxMissedDirs    = 64     // large directories whose misses are counted
+	nameThreshold    = 8       // misses in a large directory before prefetching starts
+	namesPerMiss     = 256     // names prefetched per miss; both cost about the same
+	maxPrefetchNames = 125_000 // per directory: half of the cache
+	maxMissedDirs    = 64      // large directories whose misses are counted
 )
 
 // subdirScan detects a program that stats the subdirectories of a directory one by one, as ls -l does. Each has its
@@ -80,14 +80,22 @@ func (h *holder) nameMissed(dir eggs.InodeID) {
 	}
 	m.names += want
 	m.listing = h.c.spawn(func() {
-		if after, more := cacheOf(h).Listed(uint64(dir)); more {
-			ctx, cancel := h.c.limit(h.c.ctx)
-			defer cancel()
-			b := &wire.Browse{Dir: uint64(dir), After: after, Limit: uint32(want)}
-			_, _ = h.browse(ctx, b) // after a failure names are fetched on demand
-		}
+		h.prefetchNames(dir, want)
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		m.listing = false
 	})
+}
+
+// prefetchNames extends the cached listing of a directory by n names, which may take several answers.
+func (h *holder) prefetchNames(dir eggs.InodeID, n int) {
+	ctx, cancel := h.c.limit(h.c.ctx)
+	defer cancel()
+	for after, more := cacheOf(h).Listed(uint64(dir)); more && n > 0; after, more = cacheOf(h).Listed(uint64(dir)) {
+		got, _ := h.browse(ctx, &wire.Browse{Dir: uint64(dir), After: after, Limit: uint32(n)})
+		if got.GetLease() == nil || len(got.Entries) == 0 {
+			return // names are then fetched on demand
+		}
+		n -= len(got.Entries)
+	}
 }
