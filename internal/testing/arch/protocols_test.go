@@ -23,7 +23,7 @@ var readOldData = []string{"cdc", "raftshard", "internal/model/verbs", "wire"}
 func TestOldProtocols(t *testing.T) {
 	old := oldProtocolConstants(t)
 	sources(t, func(rel string, set *token.FileSet, file *ast.File) {
-		if dir := filepath.Dir(rel); slices.Contains(readOldData, dir) || dir == "internal/testing/released" {
+		if slices.Contains(readOldData, filepath.Dir(rel)) {
 			return
 		}
 		for _, e := range oldProtocolTests(file, old) {

@@ -1,17 +1,12 @@
 package arch
 
 // Limits of size. A longer file has more than one job, a longer function must be read twice, and a longer line is not
-// read at all. They do not hold for generated files and tests. Tables may be listed in Long, with a reason.
+// read at all. They do not hold for generated files and tests.
 const (
 	MaxFileLines = 600
 	MaxFuncLines = 90
 	MaxColumns   = 120
 )
-
-// Long lists files that may be longer, with the reason.
-var Long = map[string]string{
-	"internal/testing/released/api.go": "generated: a line for each exported name",
-}
 
 // MaxFields limits a hand-written struct, unless it is a test's.
 const MaxFields = 30

@@ -3,7 +3,6 @@ package arch
 import (
 	"go/ast"
 	"go/token"
-	"path/filepath"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -12,9 +11,6 @@ import (
 // TestSizes keeps files, functions and lines short enough to read.
 func TestSizes(t *testing.T) {
 	sources(t, func(rel string, set *token.FileSet, file *ast.File) {
-		if _, ok := Long[filepath.ToSlash(rel)]; ok {
-			return
-		}
 		if n := set.File(file.Pos()).LineCount(); n > MaxFileLines {
 			t.Errorf("%s: %d lines, at most %d", rel, n, MaxFileLines)
 		}
