@@ -368,20 +368,9 @@ func (c *Client) Rename(ctx context.Context, fromDir eggs.InodeID, from string,
 
 // Exchange atomically swaps the targets of two names in a directory. Kind NotExist unless both exist.
 func (c *Client) Exchange(ctx context.Context, dir eggs.InodeID, a, b string) error {
-	return c.renameIn(ctx, "Exchange", &wire.Rename{Dir: uint64(dir), From: a, To: b, Exchange: true})
-}
-
-// Replace renames a file within its directory, provided that the name to still refers to the file old. The shard checks
-// and renames in one step: Kind Conflict if to refers to another file or to none, NotExist if from does not exist.
-func (c *Client) Replace(ctx context.Context, dir eggs.InodeID, from, to string, old eggs.InodeID) error {
-	return c.renameIn(ctx, "Replace", &wire.Rename{Dir: uint64(dir), From: from, To: to, Replaces: uint64(old)})
-}
-
-// renameIn commits a rename within one directory.
-func (c *Client) renameIn(ctx context.Context, op string, r *wire.Rename) error {
-	dir, err := eggs.InodeID(r.Dir), cmp.Or(eggs.CheckName(r.From), eggs.CheckName(r.To))
+	err := cmp.Or(eggs.CheckName(a), eggs.CheckName(b))
 	if err == nil {
-		err = c.commitRename(ctx, r)
+		err = c.commitRename(ctx, &wire.Rename{Dir: uint64(dir), From: a, To: b, Exchange: true})
 	}
-	return failIn(op, dir, r.From, err)
+	return failIn("Exchange", dir, a, err)
 }

@@ -129,7 +129,7 @@ func testLinkCounts(t *testing.T, o client.Options) {
 		want(links - 1)
 		put(t, c, dir, "overwritten", []byte("new"))
 		want(links - 2)
-		must(t, c.Replace(bg, dir, "overwritten", "renamed over", entry(t, c, dir, "renamed over").Target))
+		must(t, c.Rename(bg, dir, "overwritten", dir, "renamed over", false))
 		want(links - 3)
 		put(t, c, dirs[1], "x", []byte("new"))
 		must(t, c.Rename(bg, dirs[1], "x", dir, "moved over", false))

@@ -112,10 +112,6 @@ func (c *Client) open(ctx context.Context, id eggs.InodeID, queue *readqueue.Que
 	return reader{r, c.load.Open(ctx, id), queue.Begin(r.File)}, nil
 }
 
-// Anticipate announces that Open will probably follow for a finished file. If the client's recent files had up to 4 MiB
-// and were read to their ends, it starts to fetch this one, and returns a function to call if Open does not follow.
-func (c *Client) Anticipate(id eggs.InodeID) (unread func()) { return c.reads.Anticipate(c.ctx, id) }
-
 // View is the result of a zero-copy read. It must be released after use.
 type View struct {
 	Slices [][]byte // in file order

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
@@ -301,7 +302,7 @@ func TestAnticipate(t *testing.T) {
 			if step == "read" {
 				wantContent(t, c, ids[i], data)
 			} else {
-				unread = c.Anticipate(ids[i])
+				unread = private.Of(c).AnticipateOpen(bg, ids[i])
 			}
 			if finishBackground(); totalGets(w)-before != want {
 				t.Fatalf("%s of file %d took %d block reads, want %d", step, i, totalGets(w)-before, want)

@@ -506,9 +506,7 @@ func TestRegistrationsEnd(t *testing.T) {
 		x.wantRegistrations(2)
 		x.ok(c.Close())
 		x.setPath(memnet.Path{Cut: true})
-		id, err := client.ParseClientID(x.wb.ID().String())
-		x.ok(err)
-		x.ok(x.other.EndRegistrations(bg, id))
+		x.ok(x.other.EndRegistrations(bg, x.wb.ID()))
 		x.wantRegistrations(0)
 	})
 }

@@ -59,17 +59,12 @@ type RewriteOptions struct {
 	ReferencesEver uint64
 }
 
-// Rewrite writes a span in the layout t, with at most perDomain blocks in one failure domain, and exchanges all its
-// blocks in one step if it still has those that b lists. The bytes are verified against the span's checksum. Open
-// readers find the new blocks, and the garbage collector erases the old ones.
+// RewriteWith writes a span in the layout t, and exchanges all its blocks in one step if it still has those that b
+// lists. The bytes are verified against the span's checksum. Open readers find the new blocks, and the garbage collector
+// erases the old ones.
 //
 // The span never becomes narrower than t: Kind NoSpace when the writable disks are too few, or in too few domains.
 // Conflict when the span or its file has changed meanwhile, Corrupt or Unavailable when it can't be read.
-func (c *Client) Rewrite(ctx context.Context, b *BlockSpan, t SpanTarget, perDomain int) error {
-	return c.RewriteWith(ctx, b, t, RewriteOptions{PerDomain: perDomain})
-}
-
-// RewriteWith is Rewrite with more options.
 func (c *Client) RewriteWith(ctx context.Context, b *BlockSpan, t SpanTarget, o RewriteOptions) error {
 	err := c.reencode(ctx, b, t.layout, func(s *blockswap.Swap) {
 		s.Scratch.Class, s.Scratch.ByDefault, s.Avoid = uint32(t.Class), t.ByDefault, o.Avoid
@@ -89,13 +84,8 @@ func (c *Client) RewriteWith(ctx context.Context, b *BlockSpan, t SpanTarget, o 
 	return fail("Rewrite", b.File, "", err)
 }
 
-// Relabel records that a span satisfies the policy behind t with the blocks that it has: it is no longer narrow, and
-// provisional only if t is the default. Kind Conflict as for Rewrite.
-func (c *Client) Relabel(ctx context.Context, b *BlockSpan, t SpanTarget) error {
-	return c.RelabelWith(ctx, b, t, RewriteOptions{})
-}
-
-// RelabelWith is Relabel with RewriteOptions.ReferencesEver.
+// RelabelWith records that a span satisfies the policy behind t with the blocks that it has: it is no longer narrow,
+// and provisional only if t is the default. Of o it uses ReferencesEver. Kind Conflict as for RewriteWith.
 func (c *Client) RelabelWith(ctx context.Context, b *BlockSpan, t SpanTarget, o RewriteOptions) error {
 	_, err := c.Shard(ctx, b.File.Shard(), b.rewriteVerb(t, o, 0, nil))
 	return fail("Relabel", b.File, "", err)

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 )
@@ -240,7 +241,7 @@ func TestPrefetchEndsDuringOutage(t *testing.T) {
 			wantContent(t, c, id, data)
 		}
 		e.set("absent")
-		c.Anticipate(id)
+		private.Of(c).AnticipateOpen(bg, id)
 		time.Sleep(5 * time.Second)
 		if !c.Stalled() {
 			t.Fatal("no prefetch waits")

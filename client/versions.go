@@ -69,16 +69,6 @@ func (v Version) isAnnouncement() bool {
 	return v.changed && v.Attr != nil && v.Attr.Size == 0 && v.Attr.First == 0 && v.Attr.Lineage.LocalLocks == 0
 }
 
-// Finished returns the targets that a name has had, each once, without the unfinished versions.
-func Finished(versions []Version) (all []Version) {
-	for i, v := range versions {
-		if !v.Unfinished() && !Continues(versions, i) {
-			all = append(all, v)
-		}
-	}
-	return all
-}
-
 // Removed reports whether the version is a directory that was removed. One that has been collected was empty, since a
 // directory is retained as long as anything in it is.
 func (v Version) Removed() bool { return v.Target.IsDir() && (v.Attr == nil || v.Attr.Removed) }

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/testtree"
 	"eggsfs/wire"
 )
 
@@ -46,7 +47,7 @@ func TestArchive(t *testing.T) {
 			t.Fatalf("the directory was\n%s\nand is\n%s", was, got)
 		}
 		versions, err := b.Versions(bg, dir, name)
-		if err != nil || len(versions) != 1 || !versions[0].Unfinished() || len(client.Finished(versions)) != 0 {
+		if err != nil || len(versions) != 1 || !versions[0].Unfinished() || len(testtree.Finished(versions)) != 0 {
 			t.Fatalf("%+v, %v", versions, err)
 		}
 		restore(t, b, "/d/"+name, client.Restore{})
@@ -72,7 +73,7 @@ func TestArchive(t *testing.T) {
 		}
 	}
 	versions, err := b.Versions(bg, dir, "f")
-	done := client.Finished(versions)
+	done := testtree.Finished(versions)
 	if err != nil || len(done) != 2 || done[0].Target != first || done[1].To != 0 {
 		t.Fatalf("%+v, %v", versions, err)
 	}

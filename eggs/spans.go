@@ -59,35 +59,6 @@ const (
 	MaxSpanBatch = 1024      // spans of one answer
 )
 
-// BlockRef says where one block is.
-type BlockRef struct {
-	Disk DiskID
-	ID   BlockID
-	CRC  uint32 // CRC32C of the whole block, padding included
-}
-
-// Location is one copy of a span's bytes. A span has a list of them, so that copies in a second region need no new
-// format.
-type Location struct {
-	Parity     Parity
-	Stripes    uint8
-	CellSize   uint32     // bytes of one block in one stripe, a multiple of CellAlign
-	Blocks     []BlockRef // D data blocks, then P parity blocks
-	StripeCRCs []uint32   // CRC32C of each stripe's data cells, padding included
-}
-
-// BlockSize returns the bytes of each block: Stripes × CellSize.
-func (l *Location) BlockSize() uint32 { return uint32(l.Stripes) * l.CellSize }
-
-// Span is a piece of a file that is written and certified as a whole.
-type Span struct {
-	Offset    int64
-	Size      int64
-	CRC       uint32     // CRC32C of the Size bytes
-	Inline    []byte     // the bytes, or nil when Locations has them
-	Locations []Location // empty when inline
-}
-
 // Storage classes of disks. A policy asks for one; Any takes what there is.
 const (
 	ClassAny   uint8 = 0
@@ -113,11 +84,6 @@ func (p SnapshotPolicy) Until(ended Time) Time {
 
 // Counts reports whether KeepVersions keeps a version that has so many newer ones.
 func (p SnapshotPolicy) Counts(newer int) bool { return newer < int(p.KeepVersions) }
-
-// Keeps reports whether a version stays.
-func (p SnapshotPolicy) Keeps(ended Time, newer int, now Time) bool {
-	return p.Until(ended) > now || p.Counts(newer)
-}
 
 // SpanClass is one step of a SpanPolicy.
 type SpanClass struct {

@@ -54,16 +54,6 @@ func ParseTime(text string, now time.Time) (t Time, relative bool, err error) {
 		"; write 2026-12-17T18:30:00Z, 18:30, or 90m or 3d for so long ago")
 }
 
-// ParseDuration reads a time that is not negative as people write it: 90m, 12h, 3d, 2w, 6mo, 1y. A month is 30 days,
-// and a year 365.
-func ParseDuration(text string) (d time.Duration, ok bool) {
-	d, err := units.ParseDuration(text)
-	if err != nil {
-		return 0, false
-	}
-	return d, true
-}
-
 // checkTime refuses a moment in the future, as the files at that moment could still change.
 func checkTime(text string, at, now time.Time, relative bool) (Time, bool, error) {
 	if at.After(now) || at.Unix() <= 0 {

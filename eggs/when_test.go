@@ -60,14 +60,19 @@ func TestSnapshotPolicy(t *testing.T) {
 		{"its time is over, and two are newer", 2, ended + Time(time.Hour), false},
 		{"its time is over, but it is one of two", 1, ended + Time(time.Hour), true},
 	} {
-		if got := p.Keeps(ended, c.newer, c.now); got != c.want {
+		if got := p.keeps(ended, c.newer, c.now); got != c.want {
 			t.Errorf("%s: kept %v", c.message, got)
 		}
 	}
 	for _, days := range []int64{85_000, 100_000, 106_751} { // such a duration means forever
 		p := SnapshotPolicy{KeepFor: time.Duration(days) * 24 * time.Hour}
-		if !p.Keeps(TimeOf(time.Now()), 9, TimeOf(time.Now().Add(time.Hour))) {
+		if !p.keeps(TimeOf(time.Now()), 9, TimeOf(time.Now().Add(time.Hour))) {
 			t.Errorf("what is kept for %d days is gone after an hour", days)
 		}
 	}
+}
+
+// keeps reports whether a version stays.
+func (p SnapshotPolicy) keeps(ended Time, newer int, now Time) bool {
+	return p.Until(ended) > now || p.Counts(newer)
 }

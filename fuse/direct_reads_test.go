@@ -19,7 +19,7 @@ func TestDirectReadsOverlap(t *testing.T) {
 	r := newInMemory(t, memcluster.Config{})
 	r.mountBoth()
 	r.sh("head -c 4M /dev/urandom >f")
-	key, err := r.world.Key.Issue(auth.Reader, "reader")
+	key, err := r.world.Key.IssueIn(0, auth.Reader, "reader")
 	r.ok(err)
 	dial, err := rpc.Dialer(wire.Machine, r.world.Key, 0) // so that no connection has to end with the key
 	r.ok(err)

@@ -3,16 +3,17 @@ package fuse
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 )
@@ -90,7 +91,8 @@ mmap(g, 4, at)`)
 		if r.m.fs.kernel.writesLate() { // only its writeback does
 			return r.m.fs.requests.anyActive(func(q *request) bool { return q.writesBack != 0 })
 		}
-		return procfs.SyscallOf(uint32(p.cmd.Process.Pid)) == unix.SYS_MMAP
+		call, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", p.cmd.Process.Pid))
+		return strings.HasPrefix(string(call), fmt.Sprint(unix.SYS_MMAP, " "))
 	})
 	done := make(chan error, 1)
 	go func() { done <- os.Truncate(r.path("f"), 2) }()

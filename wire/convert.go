@@ -6,60 +6,6 @@ import (
 	"eggsfs/eggs"
 )
 
-// SpanOf converts a span to its message.
-func SpanOf(s *eggs.Span, state SpanState) *Span {
-	w := &Span{
-		Offset: uint64(s.Offset), Size: uint64(s.Size), Crc: s.CRC, Inline: s.Inline, State: state,
-	}
-	for i := range s.Locations {
-		w.Locations = append(w.Locations, LocationOf(&s.Locations[i]))
-	}
-	return w
-}
-
-// LocationOf converts a location to its message.
-func LocationOf(l *eggs.Location) *Location {
-	w := &Location{
-		D: uint32(l.Parity.D), P: uint32(l.Parity.P),
-		Stripes: uint32(l.Stripes), CellSize: l.CellSize,
-		StripeCrcs: l.StripeCRCs, Blocks: make([]*Block, len(l.Blocks)),
-	}
-	blocks := make([]Block, len(l.Blocks))
-	for i, b := range l.Blocks {
-		blocks[i].Disk, blocks[i].Id, blocks[i].Crc = uint64(b.Disk), uint64(b.ID), b.CRC
-		w.Blocks[i] = &blocks[i]
-	}
-	return w
-}
-
-// SpanToEggs converts a span from its message, with which it shares slices. Numbers that do not fit their field
-// become 255, which is over every limit. nil gives the zero Span.
-func SpanToEggs(w *Span) eggs.Span {
-	s := eggs.Span{
-		Offset: int64(w.GetOffset()), Size: int64(w.GetSize()),
-		CRC: w.GetCrc(), Inline: w.GetInline(),
-	}
-	for _, l := range w.GetLocations() {
-		s.Locations = append(s.Locations, LocationToEggs(l))
-	}
-	return s
-}
-
-// LocationToEggs converts a location from its message, with which it shares StripeCRCs.
-func LocationToEggs(w *Location) eggs.Location {
-	l := eggs.Location{
-		Parity:  eggs.Parity{D: narrow(w.GetD()), P: narrow(w.GetP())},
-		Stripes: narrow(w.GetStripes()), CellSize: w.GetCellSize(),
-		StripeCRCs: w.GetStripeCrcs(), Blocks: make([]eggs.BlockRef, len(w.GetBlocks())),
-	}
-	for i, b := range w.GetBlocks() {
-		l.Blocks[i] = eggs.BlockRef{
-			Disk: eggs.DiskID(b.GetDisk()), ID: eggs.BlockID(b.GetId()), CRC: b.GetCrc(),
-		}
-	}
-	return l
-}
-
 // narrow converts a number to a byte. One that does not fit becomes 255, which is over every limit.
 func narrow(v uint32) uint8 { return uint8(min(v, 255)) }
 

@@ -105,21 +105,11 @@ func TestErrorHintsAndLimits(t *testing.T) {
 	}
 }
 
-// Spans and policies must come back as they went.
+// Policies must come back as they went.
 func TestConversions(t *testing.T) {
-	span := eggs.Span{Offset: 5, Size: 9, CRC: 7, Locations: []eggs.Location{{
-		Parity: eggs.Parity{D: 4, P: 2}, Stripes: 3, CellSize: 4096, StripeCRCs: []uint32{1, 2, 3},
-		Blocks: []eggs.BlockRef{{Disk: 1, ID: 2, CRC: 3}, {Disk: 4, ID: 5, CRC: 6}},
-	}}}
-	if got := SpanToEggs(SpanOf(&span, SpanState_CLEAN)); !reflect.DeepEqual(got, span) {
-		t.Errorf("got %+v", got)
-	}
-	inline := eggs.Span{Size: 3, Inline: []byte("abc")}
-	if got := SpanToEggs(SpanOf(&inline, SpanState_DIRTY)); !reflect.DeepEqual(got, inline) {
-		t.Errorf("got %+v", got)
-	}
-	if got := LocationToEggs(&Location{D: 256, Stripes: 1 << 20}); got.Parity.D != 255 || got.Stripes != 255 {
-		t.Errorf("numbers too large for their field became small: %+v", got)
+	wide := &Policies{Span: &SpanPolicy{Classes: []*SpanClass{{D: 256}}}}
+	if got := wide.Over(eggs.Policies{}).Span[0].Parity.D; got != 255 {
+		t.Errorf("a number too large for its field became %d", got)
 	}
 	p := eggs.DefaultPolicies(14, 20)
 	if got := PoliciesOf(p).Over(eggs.Policies{}); !reflect.DeepEqual(got, p) {

@@ -140,8 +140,8 @@ func newConfinedTest(t *testing.T) *confinedTest {
 	holders := []uint64{201, 202} // the foreign callers share one, or their queries would recall each other's leases
 	for i, holder := range holders {
 		go func() {
-			_ = n.replicas.holders.Serve(t.Context(), holder, func(m wire.Message) error {
-				if r := m.(*wire.Recall); i > 0 && slices.ContainsFunc(r.Inodes, x.isLeased) {
+			_ = n.replicas.holders.ServeIn(t.Context(), 0, holder, nil, func(m *wire.Recall) error {
+				if i > 0 && slices.ContainsFunc(m.Inodes, x.isLeased) {
 					x.recalls.Add(1)
 				}
 				return nil

@@ -331,7 +331,7 @@ func TestKeyNewerThanBackup(t *testing.T) {
 	require.NoError(t, f.createVolume(ctx, claim("a", 1, "")))
 	signer, err := auth.NewKey()
 	require.NoError(t, err)
-	key, err := signer.Issue(auth.Client, "a")
+	key, err := signer.IssueIn(0, auth.Client, "a")
 	require.NoError(t, err)
 	leaked, unlisted := f.api.Key("a"), string(key.Text())
 	f.api.SetKey("a", unlisted)

@@ -15,7 +15,7 @@ import (
 func TestDaemonsHaveFixedMemory(t *testing.T) {
 	cluster, err := auth.NewKey()
 	require.NoError(t, err)
-	key, err := cluster.Issue(auth.Reader, "pod")
+	key, err := cluster.IssueIn(0, auth.Reader, "pod")
 	require.NoError(t, err)
 	req := &csi.NodePublishVolumeRequest{Secrets: map[string]string{plugin.KeyField: string(key.Text())}}
 	start, err := new(Service).daemonFor(req, "/staging", plugin.Mount{})

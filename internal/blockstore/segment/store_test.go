@@ -693,3 +693,27 @@ func work(r *rig, rng *rand.Rand, base int, there map[int]bool) {
 		}
 	}
 }
+
+// Record says where a block lies in a segment.
+type Record struct {
+	Block  eggs.BlockID
+	Offset int64  // of the header
+	Size   uint32 // of the data, which follow after HeaderBytes
+}
+
+// Records scans a segment file for the records that are not erased.
+func Records(path string) ([]Record, error) {
+	number, salt, ok := parseName(filepath.Base(path))
+	if !ok {
+		return nil, &eggs.Error{Op: "segment.Records", Name: path, Kind: eggs.Invalid}
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	var records []Record
+	c := &scanner{number: number, salt: salt, file: file, readAt: file.ReadAt}
+	_, err = c.scan(0, func(r found) { records = append(records, Record{idOf(r.key), r.offset(), r.size()}) })
+	return records, err
+}

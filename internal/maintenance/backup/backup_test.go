@@ -24,6 +24,7 @@ import (
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testbackup"
 	"eggsfs/internal/testing/testnode"
 	"eggsfs/internal/testing/testtree"
 	"eggsfs/internal/testing/wait"
@@ -91,7 +92,7 @@ func TestRestore(t *testing.T) {
 		put(t, c, dir, fmt.Sprint("file", i), 30+i%3*40_000)
 	}
 	var file bytes.Buffer
-	_, err := backup.Write(t.Context(), c, &file, nil)
+	_, err := testbackup.Write(t.Context(), c, &file, nil)
 	require.NoError(t, err)
 	put(t, c, dir, "later", 80_000)
 	path := filepath.Join(t.TempDir(), "b")
@@ -264,7 +265,7 @@ func TestDamage(t *testing.T) {
 	defer stop()
 	put(t, c, eggs.Root, "x", 100)
 	var file bytes.Buffer
-	total, err := backup.Write(t.Context(), c, &file, nil)
+	total, err := testbackup.Write(t.Context(), c, &file, nil)
 	require.NoError(t, err)
 	whole := file.Bytes()
 	if _, got, err := backup.Verify(bytes.NewReader(whole)); err != nil || got != total {

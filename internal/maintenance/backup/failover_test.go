@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testbackup"
 	"eggsfs/internal/testing/testnode"
 )
 
@@ -61,7 +62,7 @@ func checkNodeFails(t *testing.T) {
 	put(t, c, dir, "earlier", 10)
 	var file bytes.Buffer
 	stopped := false
-	_, err := backup.Write(t.Context(), c, &file, func(float64) {
+	_, err := testbackup.Write(t.Context(), c, &file, func(float64) {
 		if stopped {
 			return
 		}

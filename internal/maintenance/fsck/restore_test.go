@@ -14,13 +14,13 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/fsck"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/safety"
 	"eggsfs/internal/node"
 	"eggsfs/internal/testing/needs"
+	"eggsfs/internal/testing/testbackup"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -30,7 +30,7 @@ func (w *world) backup() string {
 	began := time.Now()
 	out, err := os.Create(filepath.Join(w.TempDir(), "backup"))
 	w.must(err)
-	total, err := backup.Write(w.ctx, w.c, out, nil)
+	total, err := testbackup.Write(w.ctx, w.c, out, nil)
 	w.must(err)
 	st, err := out.Stat()
 	w.must(err)

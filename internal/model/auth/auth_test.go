@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -447,4 +448,13 @@ func BenchmarkReadMAC(b *testing.B) {
 	for b.Loop() {
 		blocks.ReadMAC(BlockCert{Disk: 5, Block: 6, Size: 7})
 	}
+}
+
+// Ring returns a key that signs as k does, and also accepts what the others sign.
+func (k *Key) Ring(others ...*Key) *Key {
+	all := slices.Clone(k.now.Load().secrets)
+	for _, o := range others {
+		all = append(all, o.now.Load().secrets...)
+	}
+	return keyOf(all, nil, nil)
 }

@@ -73,15 +73,6 @@ func newSecret() (*secret, error) {
 	return secretOf(seed)
 }
 
-// Ring returns a key that signs as k does, and also accepts what the others sign.
-func (k *Key) Ring(others ...*Key) *Key {
-	all := slices.Clone(k.now.Load().secrets)
-	for _, o := range others {
-		all = append(all, o.now.Load().secrets...)
-	}
-	return keyOf(all, nil, nil)
-}
-
 func keyOf(secrets, old []*secret, l *limited) *Key {
 	r := &ring{
 		secrets: secrets, old: old, limited: l, pool: x509.NewCertPool(),

@@ -24,10 +24,7 @@ type limited struct {
 	authorities []*x509.Certificate // of nodes; first the one that signed
 }
 
-// Issue makes a restricted key for the whole tree. k must be the cluster's key.
-func (k *Key) Issue(role Role, name string) (*Key, error) { return k.IssueIn(0, role, name) }
-
-// IssueIn is Issue for a key that is confined to a volume, unless that is 0.
+// IssueIn makes a restricted key that is confined to a volume, unless that is 0. k must be the cluster's key.
 func (k *Key) IssueIn(volume eggs.InodeID, role Role, name string) (*Key, error) {
 	if err := checkVolume(volume); err != nil && volume != 0 {
 		return nil, err

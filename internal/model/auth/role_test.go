@@ -14,7 +14,7 @@ import (
 // limitedKey makes a key as `eggs key make` does, and reads it back from its file.
 func limitedKey(t *testing.T, k *Key, role Role, name string) *Key {
 	t.Helper()
-	made, err := k.Issue(role, name)
+	made, err := k.IssueIn(0, role, name)
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), name)
 	require.NoError(t, made.Create(path))
@@ -48,7 +48,7 @@ func TestLimitedKey(t *testing.T) {
 			!strings.Contains(err.Error(), "cluster's own key") {
 			t.Errorf("it serves: %v", err)
 		}
-		if _, err := ci.Issue(Reader, "other"); !errors.Is(err, eggs.Permission) {
+		if _, err := ci.IssueIn(0, Reader, "other"); !errors.Is(err, eggs.Permission) {
 			t.Errorf("it makes other keys: %v", err)
 		}
 		if ci.Cookie(5) != nil || ci.CheckCookie(5, k.Cookie(5)) || len(ci.GossipKeys()) != 0 {
@@ -161,11 +161,11 @@ func TestBadLimitedKeys(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"", "-o", ".x", "a b", "a/b", "ü", strings.Repeat("n", maxName+1)} {
-		if _, err := k.Issue(Reader, name); !errors.Is(err, eggs.Invalid) {
+		if _, err := k.IssueIn(0, Reader, name); !errors.Is(err, eggs.Invalid) {
 			t.Errorf("name %q: %v", name, err)
 		}
 	}
-	if _, err := k.Issue(Operator, "x"); !errors.Is(err, eggs.Invalid) {
+	if _, err := k.IssueIn(0, Operator, "x"); !errors.Is(err, eggs.Invalid) {
 		t.Errorf("a second operator: %v", err)
 	}
 }

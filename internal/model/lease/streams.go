@@ -72,14 +72,9 @@ func (s *Streams) Recall(holder uint64, r *wire.Recall) {
 	}
 }
 
-// Serve sends a holder its recalls until ctx ends, or until a later request of the same holder takes its place. That
-// request may be a delayed one from an abandoned connection, so the holder must learn that it needs a new stream.
-func (s *Streams) Serve(ctx context.Context, holder uint64, send func(wire.Message) error) error {
-	return s.ServeIn(ctx, 0, holder, nil, func(r *wire.Recall) error { return send(r) })
-}
-
-// ServeIn is Serve for a key that is confined to a volume. It replaces only a connection of the same volume.
-// from is the holder's hello, or nil.
+// ServeIn sends a holder its recalls until ctx ends, or until a later request of the same holder and volume takes its
+// place. That request may be a delayed one from an abandoned connection, so the holder must learn that it needs a new
+// stream. volume is that to which its key is confined, or 0. from is the holder's hello, or nil.
 func (s *Streams) ServeIn(
 	ctx context.Context, volume eggs.InodeID, holder uint64, from *wire.Hello, send func(*wire.Recall) error,
 ) error {

@@ -15,7 +15,7 @@ func TestReplacedStreamEnds(t *testing.T) {
 		var s Streams
 		serve := func() chan error {
 			ended := make(chan error, 1)
-			go func() { ended <- s.Serve(t.Context(), 7, func(wire.Message) error { return nil }) }()
+			go func() { ended <- s.ServeIn(t.Context(), 0, 7, nil, func(*wire.Recall) error { return nil }) }()
 			synctest.Wait()
 			return ended
 		}

@@ -21,11 +21,6 @@ var periodLengths = map[string]time.Duration{"hourly": time.Hour, "daily": 24 * 
 // IsPeriod reports whether a name is one of Periods.
 func IsPeriod(name string) bool { return slices.Contains(Periods, name) }
 
-// HasMonthly reports whether a schedule, which may be nil, has the monthly period.
-func HasMonthly(s *wire.SnapshotSchedule) bool {
-	return slices.ContainsFunc(s.GetPeriods(), func(p *wire.ScheduledPeriod) bool { return p.GetName() == Monthly })
-}
-
 // Due returns when a period's next snapshot is due: at once if it has none, and otherwise at the next boundary in UTC.
 // Weeks begin on Monday, as does the year 1, from which Truncate counts.
 func Due(p *wire.ScheduledPeriod) eggs.Time {

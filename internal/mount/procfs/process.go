@@ -158,16 +158,6 @@ func TerminationPending(pid uint32) bool {
 	return pending&terminating != 0
 }
 
-// SyscallOf returns the number of the system call in which a thread is blocked, or -1.
-func SyscallOf(pid uint32) int {
-	number, _, _ := strings.Cut(readSyscall(pid), " ")
-	call, err := strconv.Atoi(number)
-	if err != nil {
-		return -1 // "running"
-	}
-	return call
-}
-
 // readSyscall returns /proc/PID/syscall: the number and arguments of the call in which a thread is blocked, or
 // "running". It returns "" if the thread cannot be inspected.
 func readSyscall(pid uint32) string {

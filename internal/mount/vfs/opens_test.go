@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/testing/testtree"
 )
 
 // unmarked stands for a version without fileattr.Open.
@@ -20,7 +21,7 @@ func (m *testFS) hasOpens(name string, want ...int) {
 	m.t.Helper()
 	versions, err := m.other.Versions(m.ctx, eggs.Root, name)
 	m.ok(err)
-	versions = client.Finished(versions)
+	versions = testtree.Finished(versions)
 	var got []int
 	for _, v := range versions {
 		first := *private.FirstOfOpen(v.Attr)

@@ -335,7 +335,7 @@ func TestNamedInputsCostNoChanges(t *testing.T) {
 // the version is gone. With a reader key it does neither. It tried and warned at each poll of a replaced file.
 func TestRetainFails(t *testing.T) {
 	runRetaining(t, shortRetention, func(m *testFS) {
-		key, err := m.world.Key.Issue(auth.Reader, "reader")
+		key, err := m.world.Key.IssueIn(0, auth.Reader, "reader")
 		m.ok(err)
 		dial, err := rpc.Dialer(m.options.Network, m.world.Key, 0)
 		m.ok(err)

@@ -35,7 +35,7 @@ func TestKeyFrom(t *testing.T) {
 	unrelated, err := auth.NewKey()
 	require.NoError(t, err)
 	own := rotate(rotate(old))
-	limited, err := own.Issue(auth.Client, "mount")
+	limited, err := own.IssueIn(0, auth.Client, "mount")
 	require.NoError(t, err)
 	data := t.TempDir()
 	start := func(source *config.KeySource) (warnings string, _ error) {

@@ -149,9 +149,9 @@ func (w *World) watchRecalls(
 		ctx, cancel = context.WithTimeout(ctx, w.seed.between(100*time.Millisecond, 20*time.Second, 'C', q.Holder))
 		defer cancel()
 	}
-	return w.recalls.Serve(ctx, q.Holder, func(m wire.Message) error {
+	return w.recalls.ServeIn(ctx, 0, q.Holder, nil, func(m *wire.Recall) error {
 		w.awake(name, sumOf(m))
-		if err := ctx.Err(); err != nil { // after a pause, Serve would choose at random between this and its queue
+		if err := ctx.Err(); err != nil { // after a pause, ServeIn would choose at random between this and its queue
 			return err
 		}
 		return send(m)

@@ -67,7 +67,7 @@ func (x *leaseTest) browse(r *replica, holder uint64, name string) *wire.Browsed
 func (x *leaseTest) browseAs(r *replica, b *wire.Browse) *wire.Browsed {
 	x.Helper()
 	if !x.w.recalls.Connected(b.Holder) {
-		go x.w.recalls.Serve(x.w.ctx, b.Holder, func(wire.Message) error { return nil })
+		go x.w.recalls.ServeIn(x.w.ctx, 0, b.Holder, nil, func(*wire.Recall) error { return nil })
 		synctest.Wait()
 	}
 	a, err := r.shard.Query(context.Background(), &wire.ShardQuery{

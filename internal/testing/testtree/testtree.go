@@ -91,3 +91,13 @@ func Describe(t testing.TB, view client.API, all map[string]*client.Attr, extra 
 	}
 	return lines
 }
+
+// Finished returns the targets that a name has had, each once, without the unfinished versions.
+func Finished(versions []client.Version) (all []client.Version) {
+	for i, v := range versions {
+		if !v.Unfinished() && !client.Continues(versions, i) {
+			all = append(all, v)
+		}
+	}
+	return all
+}

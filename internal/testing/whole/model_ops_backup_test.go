@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/testbackup"
 	"eggsfs/wire"
 )
 
@@ -46,7 +46,7 @@ func (m *model) backUp() {
 	var taken eggs.Time
 	inUse := m.job.changeAround(func() {
 		taken = m.now()
-		_, err = backup.Write(m.ctx, m.client, f, nil)
+		_, err = testbackup.Write(m.ctx, m.client, f, nil)
 		m.must(err)
 	})
 	m.job.startUpload()

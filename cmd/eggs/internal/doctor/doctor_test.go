@@ -54,7 +54,7 @@ func TestDoctorConnection(t *testing.T) {
 			}
 		}
 	}()
-	reader, err := other.Key.Issue(auth.Reader, "ci")
+	reader, err := other.Key.IssueIn(0, auth.Reader, "ci")
 	require.NoError(t, err)
 	good, node := write("good", 0o600, w.Key.Text()), w.Nodes[0].Addr
 	for _, x := range []struct{ cluster, key, want string }{
