@@ -61,3 +61,8 @@ func (c *Client) EraseLeaked(ctx context.Context, s eggs.ShardID, disks, blocks 
 	}
 	return erased, err
 }
+
+// ProbeBlock reads the last page of a block. Kinds: NotExist and Corrupt if the block is bad.
+func (c *Client) ProbeBlock(ctx context.Context, cert *wire.Certificate) error {
+	return c.blocks.Probe(ctx, cert)
+}

@@ -11,11 +11,11 @@ import (
 )
 
 // Budgets uses no cache, since leases cover neither the usage nor what was erased. Writers never call it.
-func (p privateMethods) Budgets(ctx context.Context, dir eggs.InodeID) (all []history.Budget, _ error) {
+func (c *Client) Budgets(ctx context.Context, dir eggs.InodeID) (all []history.Budget, _ error) {
 	for depth := 0; dir != 0 && depth < policyDepth; depth++ {
-		a, err := p.c.freshAttr(ctx, dir)
+		a, err := c.freshAttr(ctx, dir)
 		if eggs.KindOf(err) == eggs.NotExist { // write-behind has yet to create it, or it was collected
-			pending, err := p.c.Stat(ctx, dir)
+			pending, err := c.Stat(ctx, dir)
 			if err != nil {
 				return all, errkind.IgnoreNotExist(err)
 			}
@@ -52,4 +52,10 @@ func (c *Client) freshAttr(ctx context.Context, id eggs.InodeID) (*wire.Attr, er
 		return nil, fail("Stat", id, "", eggs.NotExist)
 	}
 	return found[0], nil
+}
+
+// FreshStat is Stat without the cache, whose leases do not cover a directory's usage.
+func (c *Client) FreshStat(ctx context.Context, id eggs.InodeID) (Attr, error) {
+	a, err := c.freshAttr(ctx, id)
+	return attrOf(a), err
 }

@@ -1,5 +1,9 @@
 package client
 
+import (
+	"time"
+)
+
 // Counters are a client's totals, for metrics.
 type Counters struct {
 	Retries   uint64 // attempts of requests after the first
@@ -28,3 +32,6 @@ func (c *Client) Counters() Counters {
 		LostChanges: lost, LostReads: c.readQueue.Lost(),
 	}
 }
+
+// UploadIdle returns for how long none of the client's uploads has made progress.
+func (c *Client) UploadIdle() time.Duration { return c.uploads.Idle() }

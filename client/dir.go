@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/quota"
 	"eggsfs/wire"
 )
@@ -195,7 +194,7 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	if mkdir.Near == 0 && !mkdir.Spread {
 		mkdir.Near = uint64(o.Beside)
 	}
-	if private.Options(&o).ChangeableFiles && c.registrations.TakesDelegations() {
+	if o.ChangeableFiles && c.registrations.TakesDelegations() {
 		mkdir.Delegate = &wire.Delegate{Postpones: true} // registration.Table.Transact completes it
 	} else if o.Unregistered {
 		mkdir.Delegate = &wire.Delegate{}
@@ -373,4 +372,15 @@ func (c *Client) Exchange(ctx context.Context, dir eggs.InodeID, a, b string) er
 		err = c.commitRename(ctx, &wire.Rename{Dir: uint64(dir), From: a, To: b, Exchange: true})
 	}
 	return failIn("Exchange", dir, a, err)
+}
+
+// SubdirectoriesAfter returns one page of the names of Subdirectories.
+func (c *Client) SubdirectoriesAfter(ctx context.Context, dir eggs.InodeID, after uint64, limit uint32) (
+	names []string, next uint64, end bool, err error,
+) {
+	page, err := c.queryDir(ctx, &wire.ReadDir{Dir: uint64(dir), After: after, Limit: limit, Dirs: true})
+	for _, e := range page.GetEntries() {
+		names = append(names, entryOf(e).Name)
+	}
+	return names, page.GetNext(), page.GetEnd(), fail("Subdirectories", dir, "", err)
 }

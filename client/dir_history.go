@@ -28,13 +28,13 @@ type historyScan struct {
 	batch     [][]Version // the edges of names; only one, without an end, for a name that has no past
 }
 
-// historyAfter is pastAfter with the versions of linked files, as Versions has them. It reads at most maxPages of
+// HistoryAfter is PastAfter with the versions of linked files, as Versions has them. It reads at most maxPages of
 // current entries. If that was not all, it has covered the hashes up to next, which is 0 otherwise.
-func (c *Client) historyAfter(
+func (c *Client) HistoryAfter(
 	ctx context.Context, dir eggs.InodeID, after uint64, limit uint32, maxPages int, f func([]Version) error,
 ) (next uint64, err error) {
 	s := &historyScan{c: c, dir: dir, f: f, pagesLeft: maxPages, scanned: after}
-	err = c.pastAfter(ctx, dir, after, limit, func(edges []Version) error {
+	err = c.PastAfter(ctx, dir, after, limit, func(edges []Version) error {
 		if err := s.addLinksBefore(ctx, eggs.NameHash(edges[0].Name)); err != nil {
 			return err
 		}

@@ -71,6 +71,10 @@ func (c *Client) renewKey() {
 	}
 }
 
-func (p privateMethods) HasReaderKey() bool {
-	return p.c.o.Key != nil && p.c.o.Key.Holder().Role == auth.Reader
+// HasReaderKey reports whether the client has a key that can change nothing.
+func (c *Client) HasReaderKey() bool {
+	return c.o.Key != nil && c.o.Key.Holder().Role == auth.Reader
 }
+
+// Cookie returns what gives the cluster key access to a file under construction.
+func (c *Client) Cookie(id eggs.InodeID) []byte { return c.o.Key.Cookie(id) }

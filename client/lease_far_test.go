@@ -10,7 +10,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/lease"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -121,7 +120,7 @@ func TestDeferredChangeOfOlderFile(t *testing.T) {
 		for i, id := range files {
 			before := w.Recalls()
 			a, err := other.Stat(bg, id)
-			if must(t, err); !reflect.DeepEqual(a, shown[i]) || private.History(&a).Mode != 1 {
+			if must(t, err); !reflect.DeepEqual(a, shown[i]) || a.Versioning.History.Mode != 1 {
 				t.Fatalf("shown %+v\nstored %+v", shown[i], a)
 			}
 			if n := w.Recalls() - before; i == 0 && n != 1 {

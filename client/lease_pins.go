@@ -5,36 +5,46 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
 	"eggsfs/wire"
 )
+
+// DirPermissions are the permissions of a directory, as in its Attr.
+type DirPermissions struct {
+	Dir            eggs.InodeID
+	Mode, UID, GID uint32
+	Xattrs         map[string][]byte
+}
 
 // pinMargin is the end of a pin that the kernel is not told of. It counts a timeout from when the calling thread runs
 // again, and rounds it up to its clock's tick.
 const pinMargin = 100 * time.Millisecond
 
-func (p privateMethods) PinName(dir eggs.InodeID, name string, target eggs.InodeID) time.Duration {
-	return p.c.leased.pin(dir, func(h *holder) time.Duration {
+// PinName returns how long a kernel may cache a name that leads to the directory target. Other clients' changes of
+// the name wait for that. It sends no request, and returns 0 unless the name is leased.
+func (c *Client) PinName(dir eggs.InodeID, name string, target eggs.InodeID) time.Duration {
+	return c.leased.pin(dir, func(h *holder) time.Duration {
 		return cacheOf(h).PinName(uint64(dir), name, uint64(target))
 	})
 }
 
-func (p privateMethods) PinnedName(dir eggs.InodeID, name string) (eggs.InodeID, time.Duration) {
-	if p.c.leased == nil {
+// PinnedName returns the target of a name's last PinName, and how long a kernel may still cache that, or 0.
+func (c *Client) PinnedName(dir eggs.InodeID, name string) (eggs.InodeID, time.Duration) {
+	if c.leased == nil {
 		return 0, 0
 	}
-	target, left := cacheOf(p.c.leased.holder.Load()).PinnedName(uint64(dir), name)
+	target, left := cacheOf(c.leased.holder.Load()).PinnedName(uint64(dir), name)
 	return eggs.InodeID(target), max(left-pinMargin, 0)
 }
 
-func (p privateMethods) PinPermissions(shown private.Permissions) time.Duration {
+// PinPermissions is PinName for the permissions of a directory.
+func (c *Client) PinPermissions(shown DirPermissions) time.Duration {
 	isShown := func(a *Attr) bool {
 		return a.Mode == shown.Mode && a.UID == shown.UID && a.GID == shown.GID &&
 			bytes.Equal(a.Xattrs[acl.Access], shown.Xattrs[acl.Access]) &&
 			bytes.Equal(a.Xattrs[acl.Default], shown.Xattrs[acl.Default])
 	}
-	return p.c.leased.pin(shown.Dir, func(h *holder) time.Duration {
+	return c.leased.pin(shown.Dir, func(h *holder) time.Duration {
 		return cacheOf(h).PinPermissions(uint64(shown.Dir), isShown)
 	})
 }

@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/lease"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -26,11 +25,11 @@ func (p *pinner) run(ctx context.Context, c *client.Client, dir eggs.InodeID, na
 		_, _ = c.Lookup(ctx, dir, name)
 		a, _ := c.Stat(ctx, sub)
 		p.mu.Lock()
-		if left := private.Of(c).PinName(dir, name, sub); left > 0 {
+		if left := c.PinName(dir, name, sub); left > 0 {
 			p.name = time.Now().Add(left)
 		}
-		before := private.Permissions{Dir: sub, Mode: 0o755, UID: 0, GID: 0}
-		if left := private.Of(c).PinPermissions(before); left > 0 && a.Mode == before.Mode {
+		before := client.DirPermissions{Dir: sub, Mode: 0o755, UID: 0, GID: 0}
+		if left := c.PinPermissions(before); left > 0 && a.Mode == before.Mode {
 			p.permissions = time.Now().Add(left)
 		}
 		p.mu.Unlock()

@@ -54,3 +54,9 @@ func (w *writtenDirs) mayHave(dir eggs.InodeID) bool {
 	_, quiet := w.quiet.Get(dir)
 	return !quiet
 }
+
+// OthersMayWrite reports whether other clients may be creating files in a directory in which this one has just
+// looked a name up. It sends no request.
+func (c *Client) OthersMayWrite(dir eggs.InodeID) bool {
+	return c.leased == nil || c.leased.written.mayHave(dir)
+}

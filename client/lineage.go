@@ -46,10 +46,10 @@ func (f *transientFile) lineageValue() []byte {
 // firstOfOpen returns the version that fileattr.Open names, or 0 if the file needs no such attribute. mu is held.
 func (f *transientFile) firstOfOpen() eggs.InodeID {
 	s := &f.succession
-	if s.Private == nil || s.First == 0 || s.First == f.id {
+	if s.Link == nil || s.First == 0 || s.First == f.id {
 		return 0
 	}
-	first := cmp.Or(s.Private.FirstOfOpen, f.id)
+	first := cmp.Or(s.Link.FirstOfOpen, f.id)
 	if first == f.id && s.Empties {
 		return 0
 	}
@@ -66,7 +66,7 @@ func (f *transientFile) openValue() []byte {
 
 // partial returns the value of fileattr.Partial. mu is held.
 func (f *transientFile) partial() fileattr.PartialVersion {
-	if link := f.succession.Private; link != nil {
+	if link := f.succession.Link; link != nil {
 		return link.Partial
 	}
 	return fileattr.PartialVersion{}

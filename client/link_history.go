@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
@@ -118,7 +117,7 @@ func (c *Client) restoreCopy(ctx context.Context, dir eggs.InodeID, a *Attr, as 
 		_, err := c.Symlink(ctx, dir, as, a.Symlink, CreateOptions{UID: a.UID, GID: a.GID, Mtime: a.Mtime})
 		return err
 	}
-	private.Options(&o).NoAtime = true
+	o.Copy.NoAtime = true
 	w, err := c.CreateCopy(ctx, a, dir, as, o)
 	if err != nil {
 		return err

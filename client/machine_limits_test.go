@@ -32,7 +32,8 @@ func mountClient(t *testing.T, limits machine.Mount, class uint8, rate int) *cli
 	w := memcluster.New(t, memcluster.Config{Network: network.Host("127.0.0.1"), Class: class})
 	network.SetRate(host, rate)
 	o := client.Options{Network: network.Host(host), StreamMemory: limits.StreamBytes}
-	return w.ClientWith(client.WithUploads(o, limits.Uploads))
+	o.Uploads = limits.Uploads
+	return w.ClientWith(o)
 }
 
 // Each slot was as large as a span for hard disks, so half of 32 ranks sent their checkpoints through the local disk.

@@ -6,7 +6,6 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/backlog"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/inherit"
@@ -34,9 +33,9 @@ type pendingFile struct {
 func (p *pendingFile) attr() Attr {
 	a := p.attrs.Attr
 	a.Size, a.Holes, a.Lineage = p.content.size(), p.content.holes, p.succession.Lineage(p.id)
-	a.attrHistory = private.NewAttr(inherit.HistoryOf(p.attrs.base.GetHistory()))
-	*private.FirstOfOpen(&a) = p.firstOfOpen()
-	*private.Partial(&a) = p.partial()
+	a.Versioning = Versioning{History: inherit.HistoryOf(p.attrs.base.GetHistory())}
+	a.Versioning.FirstOfOpen = p.firstOfOpen()
+	a.Versioning.Partial = p.partial()
 	return a
 }
 

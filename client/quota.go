@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/quota"
 	"eggsfs/internal/lru/capacity"
 )
@@ -72,7 +71,7 @@ func (c *Client) admitNew(ctx context.Context, dir eggs.InodeID, all quota.Usage
 	eggs.InodeID, error,
 ) {
 	f, err := c.effective(ctx, dir)
-	if err == nil && !private.Options(&o).IgnoreStored {
+	if err == nil && !o.IgnoreStored {
 		err = quota.CheckStored(ctx, f.quotas, all.Bytes)
 	}
 	if err == nil {

@@ -84,8 +84,20 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 	return c.open(ctx, id, c.readQueue)
 }
 
-func (p privateMethods) OpenNoAtime(ctx context.Context, id eggs.InodeID) (io.Closer, error) {
-	return p.c.open(ctx, id, nil)
+// OpenNoAtime is Open, but leaves the access time alone.
+func (c *Client) OpenNoAtime(ctx context.Context, id eggs.InodeID) (Reader, error) {
+	return c.open(ctx, id, nil)
+}
+
+// OpenNoAtime opens a file of a client or a view, and leaves its access time alone. A view of the past always does.
+func OpenNoAtime(ctx context.Context, from API, id eggs.InodeID) (Reader, error) {
+	type live interface {
+		OpenNoAtime(context.Context, eggs.InodeID) (Reader, error)
+	}
+	if c, ok := from.(live); ok {
+		return c.OpenNoAtime(ctx, id)
+	}
+	return from.Open(ctx, id)
 }
 
 // open records the read in queue, which may be nil.
@@ -166,4 +178,11 @@ func ReportBad(ctx context.Context, c Operator, b *wire.BadBlock) error {
 		Query: &wire.ShardQuery_ReportBad{ReportBad: &wire.ReportBad{Blocks: []*wire.BadBlock{b}}},
 	})
 	return err
+}
+
+// AnticipateOpen announces that Open will probably follow for a finished file, with the context that Open will get.
+// If the client's recent files had up to 4 MiB and were read to their ends, it starts to fetch this one, and returns a
+// function to call if Open does not follow. Canceling ctx does not end the fetch.
+func (c *Client) AnticipateOpen(ctx context.Context, id eggs.InodeID) (unread func()) {
+	return c.reads.Anticipate(ctx, id)
 }

@@ -10,7 +10,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
@@ -302,7 +301,7 @@ func TestAnticipate(t *testing.T) {
 			if step == "read" {
 				wantContent(t, c, ids[i], data)
 			} else {
-				unread = private.Of(c).AnticipateOpen(bg, ids[i])
+				unread = c.AnticipateOpen(bg, ids[i])
 			}
 			if finishBackground(); totalGets(w)-before != want {
 				t.Fatalf("%s of file %d took %d block reads, want %d", step, i, totalGets(w)-before, want)

@@ -8,7 +8,6 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
@@ -26,9 +25,9 @@ type BlockSpan struct {
 	Damaged     []uint64 // ids of the blocks that are known to be missing or corrupt
 	Provisional bool     // its parity may be the default of a small cluster
 
+	Space blockio.Space // that the new blocks of ReplaceBlocks may take
+
 	span *blockio.Span
-	//lint:ignore U1000 private.Options reaches it
-	privateReplace
 }
 
 // BlockSize is the bytes of each block.
@@ -147,7 +146,7 @@ func (c *Client) replaceBlocks(
 				s.Scratch.Disks, to = append(s.Scratch.Disks, uint64(to[0])), to[1:]
 			}
 		}
-		space := func(uint64) blockio.Space { return private.Options(b).Space }
+		space := func(uint64) blockio.Space { return b.Space }
 		if err := c.swapBlocks(ctx, s, pages, cells, space); err != nil {
 			return err
 		}

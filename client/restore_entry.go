@@ -10,7 +10,6 @@ import (
 	"path"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/gate"
@@ -106,7 +105,7 @@ func (d *versionDir) hasVersion(ctx context.Context, present *Entry, v Version) 
 }
 
 func (c *Client) digest(ctx context.Context, a *Attr) ([]byte, error) {
-	r, err := private.OpenNoAtime[Reader](ctx, c, a.ID)
+	r, err := c.OpenNoAtime(ctx, a.ID)
 	if err != nil {
 		return nil, err
 	}

@@ -120,7 +120,7 @@ func versionOf(v undelete.Version) Version {
 }
 
 func listedVersions(versions []Version, current bool) (listed []undelete.Version) {
-	for item, v := range itemsOf(versions, current) {
+	for item, v := range ItemsOf(versions, current) {
 		listed = append(listed, undelete.Version{Item: item, Own: v})
 	}
 	return listed
@@ -132,7 +132,7 @@ func (d *versionDir) Versions(ctx context.Context, name string) ([]undelete.Vers
 }
 
 func (d *versionDir) History(ctx context.Context, f func([]undelete.Version) error) (eggs.Time, error) {
-	_, err := d.c.historyAfter(ctx, d.id, 0, maxVersions, math.MaxInt, func(versions []Version) error {
+	_, err := d.c.HistoryAfter(ctx, d.id, 0, maxVersions, math.MaxInt, func(versions []Version) error {
 		if ended := listedVersions(versions, false); len(ended) > 0 {
 			return f(ended)
 		}
@@ -184,7 +184,7 @@ func (d *versionDir) visitAt(
 	ctx context.Context, edges []Version, at eggs.Time, f func(undelete.Version) error,
 ) error {
 	find := func(versions []Version) (undelete.Version, bool) {
-		for item, v := range itemsOf(versions, true) {
+		for item, v := range ItemsOf(versions, true) {
 			if !v.Unfinished() && item.IsOf(at) {
 				return undelete.Version{Item: item, Own: v}, true
 			}
@@ -265,4 +265,5 @@ func (c *Client) keepsVersions(ctx context.Context, v Version) (some bool, err e
 	return some, err
 }
 
-func (p privateMethods) Versions() undelete.ClusterTree { return &versionTree{c: p.c, copies: true} }
+// VersionTree returns the tree in which to list and restore old versions. The Own of those is a *Version.
+func (c *Client) VersionTree() undelete.ClusterTree { return &versionTree{c: c, copies: true} }

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/wire"
 )
 
@@ -152,7 +151,7 @@ func (v *snapshotView) entries(ctx context.Context, page []*wire.Entry, attrs bo
 
 // adjust hides what leads out of the snapshot.
 func (v *snapshotView) adjust(a *Attr) {
-	*private.HiddenAnchor(a) = a.Anchor
+	a.HiddenAnchor = a.Anchor
 	if a.Anchor = 0; a.ID == v.snapshot.Root {
 		a.Owner = 0
 	}

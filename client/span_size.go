@@ -1,6 +1,8 @@
 package client
 
 import (
+	"context"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/client/streams"
@@ -184,4 +186,14 @@ func (s *spanStream) leaveBudget() {
 		s.share.Leave()
 		s.share = nil
 	}
+}
+
+// WritesToHardDisks reports whether large files in a directory go to hard disks. They then share
+// Config.StreamMemory, and get larger blocks if fewer are written at a time.
+func (c *Client) WritesToHardDisks(ctx context.Context, dir eggs.InodeID) (bool, error) {
+	f, err := c.effective(ctx, dir)
+	if err != nil {
+		return false, fail("WritesToHardDisks", dir, "", err)
+	}
+	return c.onHardDisks(spanClass(f.p, maxWriteSpan)), nil
 }

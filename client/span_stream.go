@@ -178,7 +178,7 @@ func (s *spanStream) startUpload(class eggs.SpanClass, l erasure.Layout, encode 
 			return err
 		}
 	}
-	if len(s.recent) == cmp.Or(s.w.c.o.uploads, machine.LeastUploads) {
+	if len(s.recent) == cmp.Or(s.w.c.o.Uploads, machine.LeastUploads) {
 		<-s.recent[0].done
 		s.recent = slices.Delete(s.recent, 0, 1)
 	}

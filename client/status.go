@@ -93,9 +93,9 @@ func (c *Client) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
 }
 
 // PublicStatus is ClusterStatus from only those parts of the reports that need no key.
-func (p privateMethods) PublicStatus(ctx context.Context) (*ClusterStatus, error) {
-	return p.c.diagnose(ctx, func(ctx context.Context) (*health.Input, error) {
-		in, err := p.c.collectStatus(ctx)
+func (c *Client) PublicStatus(ctx context.Context) (*ClusterStatus, error) {
+	return c.diagnose(ctx, func(ctx context.Context) (*health.Input, error) {
+		in, err := c.collectStatus(ctx)
 		if err != nil {
 			return nil, err
 		}

@@ -10,7 +10,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 )
@@ -241,7 +240,7 @@ func TestPrefetchEndsDuringOutage(t *testing.T) {
 			wantContent(t, c, id, data)
 		}
 		e.set("absent")
-		private.Of(c).AnticipateOpen(bg, id)
+		c.AnticipateOpen(bg, id)
 		time.Sleep(5 * time.Second)
 		if !c.Stalled() {
 			t.Fatal("no prefetch waits")

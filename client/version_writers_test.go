@@ -5,13 +5,12 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 )
 
 // TestWriterOfErasedWriteback: undelete took such a version for the file before its last writer.
 func TestWriterOfErasedWriteback(t *testing.T) {
 	current := &Attr{ID: 4}
-	*private.FirstOfOpen(current) = 2
+	current.Versioning.FirstOfOpen = 2
 	versions := []Version{
 		{Target: 1, From: 10, To: 20, Attr: &Attr{ID: 1}},
 		{Target: 3, From: 20, To: 30, Erased: true, interim: true},

@@ -226,11 +226,11 @@ func (c *Client) edgesSince(ctx context.Context, dir eggs.InodeID, name string, 
 // Past calls f with all versions of each name in a directory that was removed or replaced, in the order of Cursor. The
 // directory may be removed. Unlike Versions it has one version for a hard link, and none that is Shared.
 func (c *Client) Past(ctx context.Context, dir eggs.InodeID, f func(versions []Version) error) error {
-	return c.pastAfter(ctx, dir, 0, maxVersions, f)
+	return c.PastAfter(ctx, dir, 0, maxVersions, f)
 }
 
-// pastAfter is Past for the names whose hashes follow after. It fetches about limit edges at a time.
-func (c *Client) pastAfter(
+// PastAfter is Past for the names whose hashes follow after. It fetches about limit edges at a time.
+func (c *Client) PastAfter(
 	ctx context.Context, dir eggs.InodeID, after uint64, limit uint32, f func([]Version) error,
 ) error {
 	for {

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
@@ -18,7 +17,7 @@ func thinnedOut(page *wire.SnapshotEdges, attrs []Attr) []bool {
 	contents := make(map[eggs.InodeID]retention.Content, len(attrs))
 	for i := range attrs {
 		if a := &attrs[i]; !a.Transient {
-			contents[a.ID] = retention.Content{Size: a.Size, Complete: private.Partial(a).Complete}
+			contents[a.ID] = retention.Content{Size: a.Size, Complete: a.Versioning.Partial.Complete}
 		}
 	}
 	retention.SpareContent(page.GetEdges(), out, func(id eggs.InodeID) retention.Content { return contents[id] })

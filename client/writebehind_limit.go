@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/progress"
 )
 
@@ -48,4 +49,12 @@ func (b *writeBehind) inlineIsFull() bool {
 		b.hurry()
 	}
 	return full
+}
+
+// OnLoss sets the function that is told of each change that write-behind loses, before a Sync reports that. It
+// must not block.
+func (c *Client) OnLoss(tell func(backlog.Loss)) {
+	if b := c.writeBehind; b != nil {
+		b.onLoss.Store(&tell)
+	}
 }

@@ -9,7 +9,6 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/mount/filecache"
 	"eggsfs/internal/mount/mountctl"
 )
@@ -26,7 +25,7 @@ func (f *fileSystem) openCache() {
 	f.cache, f.cacheErr = filecache.New(filecache.Config{
 		Dir: c.CacheDir, Name: c.Cluster.String(), Size: c.CacheSize, Logger: c.Logger,
 		Open: func(ctx context.Context, k filecache.Key) (filecache.OriginalCloser, error) {
-			return private.OpenNoAtime(ctx, f.client, eggs.InodeID(k))
+			return f.client.OpenNoAtime(ctx, eggs.InodeID(k))
 		},
 	})
 	if f.cacheErr != nil {

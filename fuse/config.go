@@ -8,7 +8,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/machine"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
@@ -202,8 +201,8 @@ func (c *Config) validate() error {
 
 // staysReadOnly reports whether no remount can make the mount writable.
 func (c *Config) staysReadOnly() bool {
-	live, ok := c.Client.(private.Client)
-	isReader := ok && private.Of(live).HasReaderKey()
+	live, ok := c.Client.(vfs.Backend)
+	isReader := ok && live.HasReaderKey()
 	return c.PastView != PastView{} || isReader
 }
 

@@ -11,7 +11,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/past"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/load"
 	"eggsfs/internal/mount/filecache"
@@ -112,7 +111,7 @@ func (t *handles) remove(fh uint64) handle {
 func newFileSystem(c Config, backend vfs.Backend, querier past.Querier, forNFS bool) *fileSystem {
 	untraced := backend
 	if c.Debug {
-		backend = newTraced(backend, c.Logger)
+		backend = traced{backend, c.Logger}
 	}
 	f := &fileSystem{
 		RawFileSystem: gofuse.NewDefaultRawFileSystem(),
@@ -132,7 +131,7 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier, forNFS b
 	f.acls.served, _ = lru.NewWithEvict(capacity.Of(maxServedACLs), f.dropACL) // the size is valid
 	f.users = users{refusals: selfservice.NewRefusals(), onlyState: forNFS || c.PastView != PastView{}}
 	f.users.past = past.NewChecker(querier, c.Root, c.NoACL)
-	if live, ok := c.Client.(private.Client); ok {
+	if live, ok := c.Client.(*client.Client); ok {
 		f.users.service = selfservice.New(live, f.users.past)
 	}
 	f.openCache()

@@ -8,14 +8,13 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/load"
 )
 
 // meterOf returns the meter in which a mount counts its requests for "eggs top".
 func meterOf(c client.API) *load.Meter {
-	if l := private.LoadOf(c); l != nil {
-		return l.TakeMeter()
+	if live, ok := c.(interface{ TakeMeter() *load.Meter }); ok {
+		return live.TakeMeter()
 	}
 	return load.NewMeter() // such a client sends no reports
 }

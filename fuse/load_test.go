@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/load"
 )
 
@@ -21,7 +20,7 @@ func TestLoadByVolume(t *testing.T) {
 	r.mountBoth(func(c *Config) { c.CrossVolumes = true })
 	r.sh("dd if=ann/f of=bob/g; dd if=/dev/zero of=top bs=5 count=1")
 	got := map[eggs.InodeID]load.Bytes{}
-	for _, row := range private.LoadOf(r.m.fs.config.Client).TakeMeter().Report().GetRows() {
+	for _, row := range meterOf(r.m.fs.config.Client).Report().GetRows() {
 		if a := row.Actor; a.GetProgram() != "" && row.Ops > 0 && row.ReadBytes+row.WrittenBytes > 0 {
 			got[eggs.InodeID(row.Volume)] = load.Bytes{Read: row.ReadBytes, Written: row.WrittenBytes}
 		}

@@ -2,13 +2,11 @@ package fuse
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/mount/vfs"
 )
 
@@ -118,32 +116,18 @@ func (t traced) CreateFile(
 	return t.Backend.CreateFile(ctx, dir, name, o)
 }
 
-// newTraced returns a backend whose public and private methods are traced.
-func newTraced(b vfs.Backend, log *slog.Logger) vfs.Backend {
-	t := traced{b, log}
-	return struct {
-		traced
-		private.Handle
-	}{t, private.NewHandle(tracedMethods{private.Of(b), t})}
+func (t traced) OpenNoAtime(ctx context.Context, id eggs.InodeID) (r client.Reader, err error) {
+	defer t.done("open", id, "", time.Now(), &err)
+	return t.Backend.OpenNoAtime(ctx, id)
 }
 
-type tracedMethods struct {
-	private.Methods
-	t traced
-}
-
-func (m tracedMethods) OpenNoAtime(ctx context.Context, id eggs.InodeID) (r io.Closer, err error) {
-	defer m.t.done("open", id, "", time.Now(), &err)
-	return m.Methods.OpenNoAtime(ctx, id)
-}
-
-func (m tracedMethods) ChangeXattr(ctx context.Context, id eggs.InodeID, change *private.SetXattr) (err error) {
+func (t traced) ChangeXattr(ctx context.Context, id eggs.InodeID, change *client.XattrChange) (err error) {
 	op := "setxattr"
 	if change.Remove {
 		op = "removexattr"
 	}
-	defer m.t.done(op, id, change.Name, time.Now(), &err)
-	return m.Methods.ChangeXattr(ctx, id, change)
+	defer t.done(op, id, change.Name, time.Now(), &err)
+	return t.Backend.ChangeXattr(ctx, id, change)
 }
 
 func (t traced) StatFS(ctx context.Context) (s client.StatFS, err error) {

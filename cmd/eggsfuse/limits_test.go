@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/machine"
 	"eggsfs/internal/testing/require"
 )
@@ -42,7 +41,7 @@ func TestLimitsFollowTheMachine(t *testing.T) {
 			t.Errorf("%s: the mount has %+v, want %+v", args, s.mount.Limits, want)
 		}
 		_, _ = s.try(t.Context())
-		if uploads := private.Options(&config).Uploads; config.StreamMemory != want.StreamBytes || uploads != want.Uploads {
+		if uploads := config.Uploads; config.StreamMemory != want.StreamBytes || uploads != want.Uploads {
 			t.Errorf("%s: the client has %d bytes and %d uploads, want %+v", args, config.StreamMemory, uploads, want)
 		}
 	}

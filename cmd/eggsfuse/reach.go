@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/display"
 )
 
@@ -64,7 +63,7 @@ func (s *settings) try(ctx context.Context) (client.API, error) {
 		BlockTLS: s.blockTLS, Lease: true, WriteBehind: s.writeBehind, MountPoint: s.mount.Mountpoint,
 		StreamMemory: s.mount.Limits.StreamBytes, NoAtime: s.mount.NoAtime,
 	}
-	private.Options(&config).Uploads = s.mount.Limits.Uploads
+	config.Uploads = s.mount.Limits.Uploads
 	c, err := connect(ctx, config)
 	if err != nil {
 		return nil, err

@@ -7,7 +7,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/memcluster"
@@ -39,7 +38,7 @@ func checkActors(t *testing.T, n *Node) {
 			t.Errorf("%s gets the events %v", viewer, events)
 		}
 		tags := map[uint64]bool{}
-		listed, err := private.MaintenanceOf(c).Versions().Dir(dir).Versions(t.Context(), "d")
+		listed, err := c.VersionTree().Dir(dir).Versions(t.Context(), "d")
 		require.NoError(t, err)
 		for _, v := range listed {
 			tags[v.ActorTag] = true

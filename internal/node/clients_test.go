@@ -8,7 +8,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -55,13 +54,13 @@ func checkClientList(t *testing.T, n *Node) {
 
 // checkLoad: the report of a busy client reaches the cluster key, and no other.
 func checkLoad(t *testing.T, n *Node, operator, busy *client.Client) {
-	if _, err := private.LoadOf(busy).ListLoad(t.Context()); !errors.Is(err, eggs.Permission) {
+	if _, err := busy.ListLoad(t.Context()); !errors.Is(err, eggs.Permission) {
 		t.Errorf("a client key lists the load: %v", err)
 	}
 	wait.Until(t, "the node has a report, and has counted the requests", func() bool {
 		_, err := busy.Stat(t.Context(), eggs.Root)
 		require.NoError(t, err)
-		listed, err := private.LoadOf(operator).ListLoad(t.Context())
+		listed, err := operator.ListLoad(t.Context())
 		require.NoError(t, err)
 		var requests, ops uint64
 		for _, conn := range listed.ByNode[n.id].GetConnections() {

@@ -6,7 +6,6 @@ import (
 
 	"eggsfs/cmd/eggss3/lifecycle"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/display"
 	"eggsfs/internal/model/retention"
 )
@@ -56,7 +55,7 @@ func (g *Gateway) budgetOver(ctx context.Context, dir eggs.InodeID, p eggs.Snaps
 	if !retention.BudgetCanShorten(p) {
 		return 0, nil
 	}
-	budgets, err := private.MaintenanceOf(g.c).Budgets(ctx, dir)
+	budgets, err := g.c.Budgets(ctx, dir)
 	var smallest int64
 	for _, b := range budgets {
 		isFirst := smallest == 0

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 )
 
 // readsAhead is how many directories are read before a cursor comes to them. Their requests travel together. Of the
@@ -79,5 +78,5 @@ func (c *cursor) leaseAhead(d *openDir, f *found, prefix string) {
 }
 
 func (n now) leaseTrees(ctx context.Context, dirs []eggs.InodeID, names int) {
-	private.Of(n.c).LeaseTrees(ctx, dirs, names)
+	n.c.LeaseTrees(ctx, dirs, names)
 }

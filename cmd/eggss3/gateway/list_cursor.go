@@ -7,7 +7,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 )
 
 // cursor goes through a bucket in byte order of the keys. A directory's key ends with a slash, and what is in it
@@ -66,7 +65,7 @@ func (n now) lookupDir(ctx context.Context, dirs []eggs.InodeID, name string) ([
 }
 
 func (n now) readDir(ctx context.Context, dirs []eggs.InodeID, after string, limit int) ([]found, bool, error) {
-	entries, end, err := n.c.ReadDirByName(private.WithLeasedUsage(ctx), dirs[0], after, limit)
+	entries, end, err := n.c.ReadLeasedDirByName(ctx, dirs[0], after, limit)
 	all := make([]found, 0, len(entries))
 	for _, e := range entries {
 		f := found{name: nameOf(&e), attr: e.Attr, object: e.Attr != nil && isObject(e.Attr)}

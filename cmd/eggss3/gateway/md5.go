@@ -13,7 +13,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/lru"
 )
 
@@ -48,7 +47,7 @@ func (g *Gateway) md5Of(ctx context.Context, a *client.Attr) ([md5.Size]byte, er
 		if sum, ok := g.md5s.sums.Get(id); ok {
 			return sum, nil
 		}
-		r, err := private.OpenNoAtime(asFlowUser(context.WithoutCancel(ctx)), g.c, a.ID) // others may wait for it
+		r, err := g.c.OpenNoAtime(asFlowUser(context.WithoutCancel(ctx)), a.ID) // others may wait for it
 		if err != nil {
 			return nil, err
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"eggsfs/client"
-	"eggsfs/internal/client/private"
 )
 
 // span is a range of an object.
@@ -90,7 +89,7 @@ type content struct {
 // open returns the bytes of a span. Nothing beyond its end is fetched.
 func (g *Gateway) open(ctx context.Context, s span) (io.ReadCloser, error) {
 	if s.size == 0 {
-		private.Of(g.c).ReadQueue().Note(s.ID, 0) // as Open does
+		g.c.ReadQueue().Note(s.ID, 0) // as Open does
 		return http.NoBody, nil
 	}
 	r, err := g.c.Open(ctx, s.ID)

@@ -8,7 +8,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -48,7 +47,7 @@ func TestActorsAndVolumes(t *testing.T) {
 			_, err = f.Close(t.Context())
 			require.NoError(t, err)
 
-			meter, got := private.LoadOf(c).TakeMeter(), map[eggs.InodeID]string{}
+			meter, got := c.TakeMeter(), map[eggs.InodeID]string{}
 			for _, row := range meter.Report().GetRows() {
 				if row.Actor.Program == "" && row.Ops > 0 { // the others are the client's own
 					got[eggs.InodeID(row.Volume)] += fmt.Sprint(row.Actor.Job, " ", row.ReadBytes, row.WrittenBytes)

@@ -11,7 +11,7 @@ import (
 // File is what an open file counts in its quotas: its growth beyond the file that it replaces. The zero value is an
 // empty file without quotas. It is not safe for concurrent use.
 type File struct {
-	IgnoreStored bool // see private.Create
+	IgnoreStored bool // see client.CreateOptions
 
 	dir eggs.InodeID // see WrittenBehindIn; 0: none
 

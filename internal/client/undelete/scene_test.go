@@ -14,7 +14,6 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/testing/memcluster"
@@ -128,10 +127,10 @@ func (s *scene) write(ctx context.Context, target, text string) error {
 		}
 		next := client.Succession{
 			First: cmp.Or(old.First, old.ID), Follows: old.ID, Base: old.Lineage, Rewrites: true,
-			Private: &private.Link[client.Attr]{Base: old},
+			Link: &client.VersionLink{Base: old},
 		}
 		if strings.HasSuffix(target, "&") {
-			next.Private.FirstOfOpen = cmp.Or(*private.FirstOfOpen(&old), old.ID)
+			next.Link.FirstOfOpen = cmp.Or(old.Versioning.FirstOfOpen, old.ID)
 		}
 		w.(client.Successor).Succeed(next)
 	}
@@ -142,7 +141,7 @@ func (s *scene) write(ctx context.Context, target, text string) error {
 	return err
 }
 
-func (s *scene) versions() undelete.Tree { return private.MaintenanceOf(s.c).Versions() }
+func (s *scene) versions() undelete.Tree { return s.c.VersionTree() }
 
 // restore returns the report, and the paths that have failed.
 func (s *scene) restore(p string, o undelete.Options) (_ undelete.Report, failed []string) {

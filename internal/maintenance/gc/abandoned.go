@@ -6,15 +6,19 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/wire"
 )
+
+// archiver is a client that can keep the checkpoints of others. A *client.Client is one.
+type archiver interface {
+	ArchiveAbandoned(ctx context.Context, f *wire.TransientFile, now eggs.Time) (done bool, err error)
+}
 
 // archiveAbandoned makes the checkpoints of silent mounts unfinished versions of their names. Those are retained like
 // deleted files.
 func (g *Collector) archiveAbandoned(ctx context.Context, shard eggs.ShardID, files []*wire.TransientFile) error {
 	files = slices.DeleteFunc(files, func(f *wire.TransientFile) bool { return g.left.Pauses(eggs.InodeID(f.Id)) })
-	c, canArchive := g.c.(private.Client)
+	c, canArchive := g.c.(archiver)
 	if len(files) == 0 || !canArchive {
 		return nil
 	}
@@ -37,7 +41,7 @@ const silentSeconds = 120
 
 // archiveIdle archives checkpoints ahead of their deadline, if their writers are silent or evicted. It evicts nobody.
 func (g *Collector) archiveIdle(ctx context.Context, listed *wire.TransientFiles) (err error) {
-	c, canArchive := g.c.(private.Client)
+	c, canArchive := g.c.(archiver)
 	silent := map[[2]uint64]bool{} // by directory and writer
 	for _, f := range listed.GetIdle() {
 		if !canArchive || g.left.Pauses(eggs.InodeID(f.Id)) {
@@ -62,8 +66,8 @@ func (g *Collector) hasSilentWriter(ctx context.Context, f *wire.TransientFile) 
 	return err == nil && (len(found) == 0 || found[0].SilentSeconds >= silentSeconds)
 }
 
-func (g *Collector) archive(ctx context.Context, c private.Client, f *wire.TransientFile, now eggs.Time) error {
-	done, err := private.MaintenanceOf(c).ArchiveAbandoned(ctx, f, now)
+func (g *Collector) archive(ctx context.Context, c archiver, f *wire.TransientFile, now eggs.Time) error {
+	done, err := c.ArchiveAbandoned(ctx, f, now)
 	if !done {
 		g.left.Wait(eggs.InodeID(f.Id), revisitEvery)
 	}

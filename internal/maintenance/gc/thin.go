@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
@@ -138,7 +137,7 @@ func (t *thinning) thinnedOut(ctx context.Context, edges []*wire.SnapshotEdge) (
 	contents := make(map[eggs.InodeID]retention.Content, len(ids))
 	for i := range attrs {
 		if a := &attrs[i]; !a.Transient { // otherwise another collector was faster
-			contents[ids[i]] = retention.Content{Size: a.Size, Complete: private.Partial(a).Complete}
+			contents[ids[i]] = retention.Content{Size: a.Size, Complete: a.Versioning.Partial.Complete}
 		}
 	}
 	retention.SpareContent(edges[:end], out[:end], func(id eggs.InodeID) retention.Content { return contents[id] })

@@ -12,7 +12,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
@@ -73,7 +72,7 @@ func (k *Checker) probeBlock(ctx context.Context, s *client.BlockSpan, b *wire.C
 	if !onLiveNode(k.c.Routes(), b.Disk) {
 		return safety.Down, nil
 	}
-	err := private.MaintenanceOf(k.c).ProbeBlock(ctx, b)
+	err := k.c.ProbeBlock(ctx, b)
 	switch kind := eggs.KindOf(err); {
 	case err == nil:
 		return safety.Good, nil

@@ -57,7 +57,9 @@ func (l Loss) refusal(subject fmt.Stringer) error {
 }
 
 // costOf returns what the outage of further disks adds to that of the disks that are missing now.
-func (v *View) costOf(ctx context.Context, further repair.Outage) (repair.OutageCost, error) {
+func (v *View) costOf(ctx context.Context, further repair.Outage, without ...eggs.GroupID) (
+	repair.OutageCost, error,
+) {
 	down, gone := client.MissingDisks(v.status)
-	return repair.CostOf(ctx, v.client, repair.Outage{Down: down, Gone: gone}, further)
+	return repair.CostOf(ctx, v.client, repair.Outage{Down: down, Gone: gone}, further, without...)
 }

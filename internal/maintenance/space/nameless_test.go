@@ -8,7 +8,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/space"
 	"eggsfs/internal/maintenance/treesync"
@@ -22,8 +21,7 @@ const mib = 1 << 20
 
 func copyFile(ctx context.Context, t *testing.T, c *client.Client, id, dir eggs.InodeID, name string, exact bool) eggs.InodeID {
 	t.Helper()
-	var o client.CreateOptions
-	private.Options(&o).ExactCopy = exact
+	o := client.CreateOptions{Copy: client.CopyOptions{Exact: exact, Budget: client.NewCopyBudget()}}
 	source, err := c.Stat(ctx, id)
 	require.NoError(t, err)
 	w, err := c.CreateCopy(ctx, &source, dir, name, o)
@@ -67,7 +65,7 @@ func wantStored(t *testing.T, c *client.Client, volume eggs.InodeID, want uint64
 // TestCopyOutOfLimitedVolume: the copies shared the blocks of the volume, which stayed full after it was emptied.
 func TestCopyOutOfLimitedVolume(t *testing.T) {
 	w, c := newCluster(t)
-	ctx := private.WithCopyBudget(t.Context())
+	ctx := t.Context()
 	volume := memcluster.MakeVolume(t, c, eggs.Root, "v", &wire.Policies{Stored: &wire.StoredPolicy{MaxBytes: 9 * mib}})
 	file := memcluster.Put(t, c, volume, "f", 2*mib)
 	data, blocks := testtree.Read(t, c, file), w.Blocks()

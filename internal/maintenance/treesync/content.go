@@ -10,7 +10,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
@@ -169,12 +168,12 @@ func (a *applier) hasBytes(ctx context.Context, have, want *client.Attr) (bool, 
 		return false, err
 	}
 	defer a.copying.Release(2 * size)
-	source, err := private.OpenNoAtime(ctx, a.changes.source.View, want.ID)
+	source, err := client.OpenNoAtime(ctx, a.changes.source.View, want.ID)
 	if err != nil {
 		return false, err
 	}
 	defer source.Close()
-	destination, err := private.OpenNoAtime(ctx, a.Client, have.ID)
+	destination, err := a.Client.OpenNoAtime(ctx, have.ID)
 	if err != nil {
 		return false, errkind.IgnoreNotExist(err)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"
@@ -84,5 +83,5 @@ func anchorOf(a *client.Attr) eggs.InodeID {
 	if a == nil {
 		return 0
 	}
-	return *private.HiddenAnchor(a)
+	return a.HiddenAnchor
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"eggsfs/client"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/maintenance/loss"
 )
 
@@ -33,7 +32,8 @@ func (a *applier) isRestore() bool {
 // createOptions returns those of a copy of an inode.
 func (a *applier) createOptions(like *client.Attr) client.CreateOptions {
 	o, restores := createOptions(like), a.isRestore()
-	*private.Options(&o) = private.Create{NoAtime: true, Clone: !restores, ExactCopy: restores, IgnoreStored: restores}
+	o.Copy = client.CopyOptions{NoAtime: true, Clone: !restores, Exact: restores}
+	o.IgnoreStored = restores
 	return o
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/policytags"
 	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
@@ -95,7 +94,7 @@ func (a *applier) restoreTags(ctx context.Context, path string, have *client.Att
 // inheritedTags returns the effective tags of a directory, or with 0 the cluster's defaults.
 func (a *applier) inheritedTags(ctx context.Context, dir eggs.InodeID) (*wire.Policies, error) {
 	if dir == 0 {
-		return wire.PoliciesOf(private.MaintenanceOf(a.Client).DefaultPolicies()), nil
+		return wire.PoliciesOf(a.Client.DefaultPolicies()), nil
 	}
 	p, err := a.Client.FreshPolicies(ctx, dir)
 	return wire.PoliciesOf(p), err

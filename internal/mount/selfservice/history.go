@@ -14,7 +14,6 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/history"
 	"eggsfs/internal/client/past"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/mount/mountctl"
 )
@@ -76,7 +75,7 @@ func (s *Service) history(ctx context.Context, q Question, cursor string, oneNam
 	} else {
 		add := func(versions []client.Version) error { return p.add(ctx, versions) }
 		var next uint64
-		if next, err = s.source.HistoryAfter(ctx, q.Dir, before, edgesPerRequest, s.entryPages, add); next != 0 {
+		if next, err = s.client.HistoryAfter(ctx, q.Dir, before, edgesPerRequest, s.entryPages, add); next != 0 {
 			p.page.Next = fmt.Sprint(next, ".", uint64(math.MaxUint64))
 		}
 	}
@@ -89,7 +88,7 @@ func (s *Service) history(ctx context.Context, q Question, cursor string, oneNam
 // addNameAfter adds the name that has the hash of the start, which may be a past or a current one.
 func (p *historyPage) addNameAfter(ctx context.Context, before uint64) error {
 	var name string
-	err := p.source.PastAfter(ctx, p.Dir, before, 1, func(versions []client.Version) error {
+	err := p.client.PastAfter(ctx, p.Dir, before, 1, func(versions []client.Version) error {
 		name = versions[0].Name
 		return errEnough
 	})
@@ -112,7 +111,7 @@ func (p *historyPage) addNameAfter(ctx context.Context, before uint64) error {
 
 // add adds the versions of one name. It fails with errEnough when the page is full.
 func (p *historyPage) add(ctx context.Context, versions []client.Version) error {
-	for item, v := range p.source.ItemsOf(versions, p.oneName) {
+	for item, v := range client.ItemsOf(versions, p.oneName) {
 		at := positionOf(v)
 		if at.hash == p.start.hash && at.end <= p.start.end {
 			continue
@@ -164,7 +163,7 @@ func (p *historyPage) showActor(ctx context.Context, item *history.Item) (err er
 		a.Program, a.Job = "", ""
 	}
 	if p.keys == nil && a.Key != 0 {
-		p.keys, err = private.MaintenanceOf(p.client).ActorKeys(ctx)
+		p.keys, err = p.client.ActorKeys(ctx)
 	}
 	item.KeyName = p.keys[a.Key]
 	return err

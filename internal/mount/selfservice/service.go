@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,9 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
-	"eggsfs/internal/client/history"
 	"eggsfs/internal/client/past"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/policytags"
 	"eggsfs/internal/mount/mountctl"
@@ -34,43 +31,17 @@ const (
 // ErrNoAnswer means that a directory does not have an attribute that others have.
 var ErrNoAnswer = errors.New("the directory is of a past time, a snapshot or an export")
 
-// source has private methods of a *client.Client.
-type source interface {
-	Client() *client.Client
-	// FreshStat bypasses the cache, whose leases do not cover a directory's usage.
-	FreshStat(ctx context.Context, id eggs.InodeID) (client.Attr, error)
-	// StallKind returns the kind of error with which the last attempt of a call has failed.
-	StallKind() eggs.Kind
-	// ItemsOf yields the items for the versions of one name. It omits the current one unless that is asked for.
-	ItemsOf(versions []client.Version, current bool) iter.Seq2[history.Item, *client.Version]
-	// PastAfter is Client.Past for the names whose hashes follow after, with about limit edges in a request.
-	PastAfter(ctx context.Context, dir eggs.InodeID, after uint64, limit uint32, f func([]client.Version) error) error
-	// HistoryAfter is PastAfter with the versions of linked files. For those it reads up to maxPages of entries.
-	// If that was not all, it has covered the hashes up to next.
-	HistoryAfter(
-		ctx context.Context, dir eggs.InodeID, after uint64, limit uint32, maxPages int, f func([]client.Version) error,
-	) (next uint64, err error)
-	// SubdirectoriesAfter returns one page of the names of Client.Subdirectories.
-	SubdirectoriesAfter(ctx context.Context, dir eggs.InodeID, after uint64, limit uint32) (
-		names []string, next uint64, end bool, err error)
-}
-
 // Service answers for one mount. It is safe for concurrent use.
 type Service struct {
-	source source
 	client *client.Client
 	past   *past.Checker
 
 	entryPages int // see maxEntryPages
 }
 
-// New returns the service of a client, or nil unless that is a *client.Client or embeds one.
-func New(c private.Client, checker *past.Checker) *Service {
-	s, ok := private.Of(c).(source)
-	if !ok {
-		return nil
-	}
-	return &Service{s, s.Client(), checker, maxEntryPages}
+// New returns the service of a client.
+func New(c *client.Client, checker *past.Checker) *Service {
+	return &Service{c, checker, maxEntryPages}
 }
 
 // Question says who asks about which directory.
@@ -88,13 +59,13 @@ func (s *Service) Get(ctx context.Context, q Question, attribute string) (any, e
 	case name == mountctl.HistoryAttr, name == mountctl.VersionsAttr:
 		return s.history(ctx, q, cursor, name == mountctl.VersionsAttr)
 	case attribute == mountctl.BudgetsAttr:
-		return private.MaintenanceOf(s.client).Budgets(ctx, q.Dir)
+		return s.client.Budgets(ctx, q.Dir)
 	case q.InPast:
 		return nil, ErrNoAnswer
 	case name == mountctl.SubdirsAttr:
 		return s.subdirs(ctx, q.Dir, cursor)
 	case attribute == mountctl.UsageAttr:
-		a, err := s.source.FreshStat(ctx, q.Dir)
+		a, err := s.client.FreshStat(ctx, q.Dir)
 		return mountctl.UsageOf(&a), err
 	case attribute == mountctl.PolicyAttr:
 		return s.policy(ctx, q.Dir)
@@ -116,7 +87,7 @@ func (s *Service) subdirs(ctx context.Context, dir eggs.InodeID, cursor string) 
 	if err != nil {
 		return p, err
 	}
-	names, next, end, err := s.source.SubdirectoriesAfter(ctx, dir, after, subdirsPerPage)
+	names, next, end, err := s.client.SubdirectoriesAfter(ctx, dir, after, subdirsPerPage)
 	for _, name := range names {
 		p.Items = append(p.Items, []byte(name))
 	}
@@ -144,7 +115,7 @@ func (s *Service) SetFiles(ctx context.Context, uid uint32, dir eggs.InodeID, va
 	if !slices.Contains(mountctl.FilesValues, value) { // a number would be a quota
 		return eggs.E(op, eggs.Invalid, fmt.Sprintf("%q is none of %v", value, mountctl.FilesValues))
 	}
-	a, err := s.source.FreshStat(ctx, dir)
+	a, err := s.client.FreshStat(ctx, dir)
 	switch {
 	case err != nil:
 		return err
@@ -164,11 +135,11 @@ func (s *Service) SetFiles(ctx context.Context, uid uint32, dir eggs.InodeID, va
 // SlowCall.
 func (s *Service) Outage(ctx context.Context, dir eggs.InodeID) string {
 	if s.client.Stalled() {
-		return s.source.StallKind().String()
+		return s.client.StallKind().String()
 	}
 	ctx, cancel := context.WithTimeout(ctx, SlowCall)
 	defer cancel()
-	if _, err := s.source.FreshStat(ctx, dir); err != nil && eggs.KindOf(err) != eggs.NotExist {
+	if _, err := s.client.FreshStat(ctx, dir); err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return eggs.KindOf(err).String()
 	}
 	return ""

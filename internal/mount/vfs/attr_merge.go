@@ -7,7 +7,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/inherit"
 	"eggsfs/internal/model/setid"
@@ -17,7 +16,7 @@ import (
 // three-way merge of the writer's, the published version's, and file.base. The mount merges before it changes or shows
 // them, and the shard merges once more in the link.
 
-func historyOf(a *client.Attr) inherit.History { return private.History(a).Of(a.ID) }
+func historyOf(a *client.Attr) inherit.History { return a.Versioning.History.Of(a.ID) }
 
 func heritable(a *client.Attr) inherit.Heritable {
 	return inherit.Heritable{Mode: a.Mode, UID: a.UID, GID: a.GID, Xattrs: a.Xattrs, History: historyOf(a)}
@@ -125,7 +124,7 @@ func (f *file) setBaseAttr(id eggs.InodeID, s client.SetAttr) error {
 	}
 	f.changeBase(func(base *client.Attr) {
 		setAccess(base, s)
-		seen, now := private.History(base), historyOf(&a)
+		seen, now := &base.Versioning.History, historyOf(&a)
 		count(s.Mode, &seen.Mode, now.Mode)
 		count(s.UID, &seen.UID, now.UID)
 		count(s.GID, &seen.GID, now.GID)
@@ -141,7 +140,7 @@ func (f *file) setBaseXattr(id eggs.InodeID, name string, value []byte, create, 
 	f.changeBase(func(base *client.Attr) {
 		base.Xattrs = withXattr(base.Xattrs, &base.Mode, name, value)
 		if name == acl.Access && len(value) > 0 {
-			private.History(base).Mode++
+			base.Versioning.History.Mode++
 		}
 	})
 	return nil

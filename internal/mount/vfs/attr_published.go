@@ -6,7 +6,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/setid"
@@ -19,7 +18,7 @@ var errReplaced = eggs.E("fuse.setattr", eggs.Stale, "the file has been replaced
 
 // attrChange changes attributes of one version.
 type attrChange struct {
-	apply func(version eggs.InodeID, condition *private.IfCurrent) error
+	apply func(version eggs.InodeID, condition *client.IfCurrent) error
 	// byOwner: the kernel has allowed it because of the file's owner. Otherwise all permissions may have counted.
 	byOwner bool
 	// onlyTimes: it describes content, and so does not follow the overwrite of a write-once file without hard links.
@@ -47,11 +46,11 @@ func (fs *FS) changeCurrent(node, id eggs.InodeID, change attrChange) (eggs.Inod
 	var start time.Time
 	for waited := time.Duration(0); waited < maxLinkWait; waited += min(time.Since(start), time.Second) {
 		start = time.Now()
-		err := change.apply(id, &private.IfCurrent{FormerSuccessor: uint64(former)})
+		err := change.apply(id, &client.IfCurrent{FormerSuccessor: uint64(former)})
 		if eggs.KindOf(err) != eggs.Conflict {
 			return id, err
 		}
-		next, sealed, err := private.Of(fs.client).Successor(fs.ctx, id)
+		next, sealed, err := fs.client.Successor(fs.ctx, id)
 		if err != nil {
 			return id, err
 		}
@@ -106,7 +105,7 @@ func (fs *FS) currentVersion(ctx context.Context, at dentry, id eggs.InodeID, kn
 		}
 	}
 	for range maxConflicts {
-		next, _, err := private.Of(fs.client).Successor(ctx, id)
+		next, _, err := fs.client.Successor(ctx, id)
 		if err != nil {
 			return nil, err
 		}
@@ -124,12 +123,12 @@ func (fs *FS) currentVersion(ctx context.Context, at dentry, id eggs.InodeID, kn
 
 // setPublishedAttr changes attributes of a node, and returns those of its version id unless that is gone.
 func (fs *FS) setPublishedAttr(uid uint32, node, id eggs.InodeID, s client.SetAttr) (a client.Attr, err error) {
-	apply := func(version eggs.InodeID, condition *private.IfCurrent) error {
+	apply := func(version eggs.InodeID, condition *client.IfCurrent) error {
 		s := s
 		if version != id && s.Mode != nil { // these bits were meant for other content
 			s.Mode = new(setid.Clear(*s.Mode))
 		}
-		private.Options(&s).IfCurrent = condition
+		s.IfCurrent = condition
 		now, err := fs.client.SetAttr(forUser(fs.ctx, uid), version, s)
 		if err == nil && (version == id || a.ID == 0) {
 			a = now
@@ -145,16 +144,16 @@ func (fs *FS) setPublishedXattr(node, id eggs.InodeID, name string, value []byte
 	if err := fs.checkChangeableXattr(node, id, name, value); err != nil {
 		return err
 	}
-	return fs.changePublishedXattr(node, id, &private.SetXattr{
+	return fs.changePublishedXattr(node, id, &client.XattrChange{
 		Name: name, Value: value, Create: create, Replace: replace,
 		Remove: acl.IsName(name) && len(value) == 0, // which works on any cluster
 	})
 }
 
-func (fs *FS) changePublishedXattr(node, id eggs.InodeID, change *private.SetXattr) error {
-	apply := func(version eggs.InodeID, condition *private.IfCurrent) error {
+func (fs *FS) changePublishedXattr(node, id eggs.InodeID, change *client.XattrChange) error {
+	apply := func(version eggs.InodeID, condition *client.IfCurrent) error {
 		change.IfCurrent = condition
-		return private.Of(fs.client).ChangeXattr(fs.ctx, version, change)
+		return fs.client.ChangeXattr(fs.ctx, version, change)
 	}
 	return fs.changePublished(node, id, attrChange{apply: apply, byOwner: change.Name == client.AccessACL})
 }

@@ -10,7 +10,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -125,15 +124,6 @@ func (m *testFS) withoutLeases() *testFS {
 	if m.backend == nil {
 		m.backend = new(memcluster.Hook).Wrap(m.client.(*client.Client))
 	}
-	m.setBackend(memcluster.WithoutWriteLeases(m.backend))
+	m.setBackend(memcluster.Leaseless{Hooked: m.backend})
 	return m
-}
-
-// setMethods replaces the private methods of a running FS's client.
-func (fs *FS) setMethods(m private.Methods) {
-	type wrapped struct{ Backend }
-	fs.client = struct {
-		wrapped
-		private.Handle
-	}{wrapped{fs.client}, private.NewHandle(m)}
 }

@@ -8,7 +8,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/wire"
 )
 
@@ -32,9 +31,9 @@ func (c collected) SetAttr(ctx context.Context, id eggs.InodeID, s client.SetAtt
 	return c.Backend.SetAttr(ctx, id, s)
 }
 
-type collectedMethods struct{ private.Methods }
+type collectedXattrs struct{ Backend }
 
-func (collectedMethods) ChangeXattr(context.Context, eggs.InodeID, *wire.SetXattr) error {
+func (collectedXattrs) ChangeXattr(context.Context, eggs.InodeID, *wire.SetXattr) error {
 	return eggs.NotExist
 }
 
@@ -47,8 +46,7 @@ func runCollected(t *testing.T, test func(m *testFS, node eggs.InodeID)) {
 		h.Release()
 		e, err := m.Lookup(m.ctx, Caller{}, eggs.Root, "lock")
 		m.ok(err)
-		m.setBackend(collected{m.backend, e.ID})
-		m.setMethods(collectedMethods{private.Of(m.backend)})
+		m.setBackend(collectedXattrs{collected{m.backend, e.ID}})
 		test(m, e.ID)
 	})
 }

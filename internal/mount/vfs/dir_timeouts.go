@@ -6,7 +6,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 )
 
 // dirEntry is the answer to a request that has found a directory under a name. age is how long ago it was read.
@@ -15,7 +14,7 @@ func (fs *FS) dirEntry(at dentry, a *client.Attr, age time.Duration) Entry {
 		left := fs.config.DirTimeout - age
 		return Entry{fs.attr(a, max(left, tick)), left}
 	}
-	return Entry{fs.attr(a, fs.dirTimeout(a)), private.Of(fs.client).PinName(at.dir, at.name, a.ID)}
+	return Entry{fs.attr(a, fs.dirTimeout(a)), fs.client.PinName(at.dir, at.name, a.ID)}
 }
 
 // dirTimeout returns how long the kernel may cache these attributes of a directory.
@@ -23,7 +22,7 @@ func (fs *FS) dirTimeout(a *client.Attr) time.Duration {
 	if !fs.config.PinDirs {
 		return fs.config.DirTimeout
 	}
-	return private.Of(fs.client).PinPermissions(private.Permissions{
+	return fs.client.PinPermissions(client.DirPermissions{
 		Dir: a.ID, Mode: a.Mode, UID: a.UID, GID: a.GID, Xattrs: a.Xattrs,
 	})
 }
@@ -39,7 +38,7 @@ func (fs *FS) pinRenamed(from, to dentry, exchange bool) {
 		target eggs.InodeID
 		until  time.Time
 	}
-	pins := private.Of(fs.client)
+	pins := fs.client
 	moved := func(from, to dentry) cachedName {
 		target, left := pins.PinnedName(from.dir, from.name)
 		return cachedName{to, target, time.Now().Add(left)}

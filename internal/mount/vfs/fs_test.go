@@ -10,7 +10,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/testing/memcluster"
@@ -150,7 +149,7 @@ func TestListedAttributesExpire(t *testing.T) {
 
 // anticipating counts the files that were announced to it, and not read.
 type anticipating struct {
-	private.Methods
+	Backend
 	announced, unread int
 }
 
@@ -164,11 +163,8 @@ func (a *anticipating) AnticipateOpen(context.Context, eggs.InodeID) func() {
 func TestAnticipateOnlyUncachedFiles(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
-		a := &anticipating{Methods: private.Of(m.backend)}
-		m.setBackend(struct {
-			*memcluster.Hooked
-			private.Handle
-		}{m.backend, private.NewHandle(a)})
+		a := &anticipating{Backend: m.backend}
+		m.setBackend(a)
 		node := m.appendLine("f", "text")
 		want := func(when string, announced, unread int) {
 			m.t.Helper()

@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -83,7 +82,7 @@ func TestConflictAfterOutage(t *testing.T) {
 		e, err := a.Lookup(a.ctx, Caller{}, eggs.Root, "f")
 		a.ok(err)
 		tries := 0
-		a.ok(a.changePublished(e.ID, e.ID, attrChange{apply: func(eggs.InodeID, *private.IfCurrent) error {
+		a.ok(a.changePublished(e.ID, e.ID, attrChange{apply: func(eggs.InodeID, *client.IfCurrent) error {
 			if tries++; tries > 1 {
 				return nil
 			}

@@ -5,7 +5,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/inherit"
 	"eggsfs/internal/model/setid"
 )
@@ -18,7 +17,7 @@ import (
 // held.
 func (f *file) mergeLateAttr(link *client.Succession) error {
 	fs := f.fs
-	if f.base.ID == 0 || link.Private.Inherits {
+	if f.base.ID == 0 || link.Link.Inherits {
 		return nil
 	}
 	last, err := fs.client.Stat(fs.ctx, f.base.ID)
@@ -88,7 +87,7 @@ func (fs *FS) forEachVersion(node, id eggs.InodeID, change attrChange) error {
 		if a == nil || a.ID == id {
 			return err
 		}
-		if next, sealed, err := private.Of(fs.client).Successor(fs.ctx, id); next != 0 || sealed || err != nil {
+		if next, sealed, err := fs.client.Successor(fs.ctx, id); next != 0 || sealed || err != nil {
 			return err
 		}
 		id, err = fs.changeCurrent(node, a.ID, change)

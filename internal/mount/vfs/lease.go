@@ -6,7 +6,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/claim"
@@ -55,7 +54,7 @@ func writeAccess(by origin, off int64, n int, appends bool) access {
 }
 
 // writeLeases returns the table of write leases, or nil if the backend cannot write.
-func (fs *FS) writeLeases() *registration.Table { return private.Of(fs.client).WriteLeases() }
+func (fs *FS) writeLeases() *registration.Table { return fs.client.WriteLeases() }
 
 // authorize returns when the lease covers an access, and the content is as new as that needs. io is held, and is
 // released while it waits for other mounts.
@@ -216,7 +215,7 @@ func (f *file) nameLease(next *client.Succession) {
 	} else if f.claim.Now().Intent == claim.Rename && f.fs.writeLeases() != nil {
 		link = &writelease.Link{}
 	}
-	next.Private = &private.Link[client.Attr]{Lease: link}
+	next.Link = &client.VersionLink{Lease: link}
 }
 
 // afterLostRace follows a link that was refused. If its condition holds, the lease may have ended. io is held.

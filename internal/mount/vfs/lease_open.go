@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
 )
@@ -23,7 +22,7 @@ const (
 
 // OthersMayCreate reports whether AwaitCreator can help after a lookup has found nothing. It sends no request.
 func (fs *FS) OthersMayCreate(dir eggs.InodeID) bool {
-	return private.Of(fs.client).OthersMayWrite(dir) && fs.writeLeases() != nil
+	return fs.client.OthersMayWrite(dir) && fs.writeLeases() != nil
 }
 
 // AwaitCreator precedes a second lookup for a program that opens an absent name for writing, without O_CREAT. If

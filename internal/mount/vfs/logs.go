@@ -6,7 +6,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/model/writelease"
@@ -37,7 +36,7 @@ func asksForLines(q writelease.Request) bool { return q.ReadOnly && q.End == end
 
 // isMarkedWithin reports whether a version is a log that has changed within some time.
 func isMarkedWithin(version *client.Attr, age time.Duration) bool {
-	return *private.IsLog(version) && version.Ctime > eggs.TimeOf(time.Now().Add(-age))
+	return version.Versioning.IsLog && version.Ctime > eggs.TimeOf(time.Now().Add(-age))
 }
 
 // markLog precedes a write. A failure does not concern the writer, whose next version has the attribute. io is held.
@@ -46,12 +45,12 @@ func (f *changeable) markLog(appends bool) {
 	if !isLog || f.id == 0 || !f.lease.Exists() || isMarkedWithin(&f.base, logMarkRenewal) {
 		return
 	}
-	mark := &private.SetXattr{Name: fileattr.Log, Value: fileattr.Value[uint64](f.id)}
-	if err := private.Of(f.fs.client).ChangeXattr(f.forWriters(), f.id, mark); err != nil {
+	mark := &client.XattrChange{Name: fileattr.Log, Value: fileattr.Value[uint64](f.id)}
+	if err := f.fs.client.ChangeXattr(f.forWriters(), f.id, mark); err != nil {
 		f.fs.log.Warn("other mounts may read a log without its last lines", "path", f.path(), "err", err)
 	}
 	f.changeBase(func(base *client.Attr) {
-		*private.IsLog(base) = true
+		base.Versioning.IsLog = true
 		base.Ctime = eggs.TimeOf(time.Now())
 	})
 }

@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/testing/testtree"
 )
 
@@ -24,7 +23,7 @@ func (m *testFS) hasOpens(name string, want ...int) {
 	versions = testtree.Finished(versions)
 	var got []int
 	for _, v := range versions {
-		first := *private.FirstOfOpen(v.Attr)
+		first := v.Attr.Versioning.FirstOfOpen
 		i := slices.IndexFunc(versions, func(v client.Version) bool { return v.Attr.ID == first })
 		if i < 0 && first != 0 {
 			m.t.Errorf("%s: version %v names the unknown version %v", name, v.Target, first)

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/mount/closing"
 )
@@ -27,7 +26,7 @@ func (f *changeable) trackComplete(e closing.Event, isFirst bool) {
 	p.PartialVersion = fileattr.PartialVersion{Complete: f.id}
 	f.meta.Lock()
 	defer f.meta.Unlock()
-	if earlier := private.Partial(&f.attr); earlier.Refused {
+	if earlier := f.attr.Versioning.Partial; earlier.Refused {
 		p.Complete = earlier.Complete
 	}
 }

@@ -114,9 +114,9 @@ func (f *file) closeWriter(next *client.Succession) (err error) {
 	f.describe()
 	f.pin(f.writer) // the file may outlive a close that fails
 	f.nameLease(next)
-	next.Private.Base = f.base
-	next.Private.KeepsReads = f.isChangeable() && f.id != 0 // setVisibleAttr clears them if a program sets the time
-	next.Private.FirstOfOpen = f.opens.firstOfLast()
+	next.Link.Base = f.base
+	next.Link.KeepsReads = f.isChangeable() && f.id != 0 // setVisibleAttr clears them if a program sets the time
+	next.Link.FirstOfOpen = f.opens.firstOfLast()
 	if c := f.changeable.Load(); c == nil {
 		f.noteSending(f.writer.ID())
 	} else {
@@ -136,11 +136,11 @@ func (f *file) closeWriter(next *client.Succession) (err error) {
 // describeVersion tells the collector and other mounts what kind of version next is. io is held.
 func (f *changeable) describeVersion(next *client.Succession) {
 	f.writesLog = f.publishing.ofLog || f.writesLog && f.changes.Continues()
-	next.Private.IsLog = f.writesLog || f.changes.Appends()
+	next.Link.IsLog = f.writesLog || f.changes.Appends()
 	if next.Follows != 0 {
-		next.Private.Interim, next.Private.Continues = f.publishing.interim, f.continues
-		next.Private.Truncates = f.changes.Shortens()
-		next.Private.Partial = f.partial.ofNext(f.publishing)
+		next.Link.Interim, next.Link.Continues = f.publishing.interim, f.continues
+		next.Link.Truncates = f.changes.Shortens()
+		next.Link.Partial = f.partial.ofNext(f.publishing)
 	}
 }
 

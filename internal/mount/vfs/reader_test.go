@@ -2,12 +2,11 @@ package vfs
 
 import (
 	"context"
-	"io"
 	"testing"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/flow"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -26,13 +25,13 @@ func TestClientPrefetches(t *testing.T) {
 
 // lastUser is a backend that records for whom a file was opened.
 type lastUser struct {
-	private.Methods
+	Backend
 	user any
 }
 
-func (b *lastUser) OpenNoAtime(ctx context.Context, id eggs.InodeID) (io.Closer, error) {
+func (b *lastUser) OpenNoAtime(ctx context.Context, id eggs.InodeID) (client.Reader, error) {
 	b.user = flow.UserOf(ctx)
-	return b.Methods.OpenNoAtime(ctx, id)
+	return b.Backend.OpenNoAtime(ctx, id)
 }
 
 // TestReadsBelongToOpener: changeable and write-once files are read in the turns of the user who opened them.
@@ -42,8 +41,8 @@ func TestReadsBelongToOpener(t *testing.T) {
 			if writeOnce {
 				m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
 			}
-			b, caller := &lastUser{Methods: private.Of(m.backend)}, Caller{UID: 1234}
-			m.setMethods(b)
+			b, caller := &lastUser{Backend: m.backend}, Caller{UID: 1234}
+			m.setBackend(b)
 			h, err := m.Open(m.ctx, caller, m.appendLine("f", "text"), 0)
 			m.ok(err)
 			defer h.Release()

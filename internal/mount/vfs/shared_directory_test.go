@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
@@ -100,7 +99,7 @@ func TestLateLinkTakesLease(t *testing.T) {
 		if !l.AskByLink() {
 			t.Fatal("the link would take no lease")
 		}
-		w.Succeed(client.Succession{First: w.ID(), New: true, Private: &private.Link[client.Attr]{Lease: l.Link()}})
+		w.Succeed(client.Succession{First: w.ID(), New: true, Link: &client.VersionLink{Lease: l.Link()}})
 		l.EndLink(0, eggs.Indeterminate)
 		l.End()
 		time.Sleep(time.Second)

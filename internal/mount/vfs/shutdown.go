@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 )
 
 const (
@@ -88,7 +87,7 @@ func (fs *FS) Shutdown(drain func() <-chan struct{}) error {
 func (fs *FS) cancelWhenStalled(limit time.Duration) {
 	defer fs.cancel()
 	for wait := limit; fs.sleep(wait); {
-		wait = limit - private.Of(fs.client).UploadIdle()
+		wait = limit - fs.client.UploadIdle()
 		if wait <= 0 {
 			return
 		}

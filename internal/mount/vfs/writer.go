@@ -5,7 +5,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/streams"
 	"eggsfs/internal/mount/spool"
 )
@@ -59,9 +58,9 @@ func (f *file) newWriterBeside(source eggs.InodeID) (Writer, error) {
 	o := f.writerOptions(source)
 	o.Continues = f.writer
 	if s.HasName() {
-		private.Options(&o).Keep = private.KeepUploaded
+		o.Keep = client.KeepUploaded
 		if f.body.HasOverlay() || f.writer != nil && f.writer.Size() > 0 {
-			private.Options(&o).Keep = private.KeepSaved
+			o.Keep = client.KeepSaved
 		}
 	}
 	// An indeterminate close ends the reservation, and may yet link the first version of a changeable file.

@@ -5,7 +5,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
 )
 
@@ -178,4 +177,4 @@ func (f *file) removeXattr(name string) error {
 	return nil
 }
 
-func removalOf(name string) *private.SetXattr { return &private.SetXattr{Name: name, Remove: true} }
+func removalOf(name string) *client.XattrChange { return &client.XattrChange{Name: name, Remove: true} }

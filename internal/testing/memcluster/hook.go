@@ -2,12 +2,10 @@ package memcluster
 
 import (
 	"context"
-	"io"
 	"sync/atomic"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/wire"
 )
 
@@ -48,46 +46,12 @@ func (h *Hook) run(op string, id eggs.InodeID, name string) error {
 }
 
 // Wrap returns c with the hook in front of it.
-func (h *Hook) Wrap(c *client.Client) *Hooked {
-	methods := hookedMethods{private.Of(c), private.MaintenanceOf(c), private.LoadOf(c), h}
-	return &Hooked{c, private.NewHandle(methods), h}
-}
-
-// hookedMethods are the private methods of a Hooked.
-type hookedMethods struct {
-	private.Methods
-	private.Maintenance
-	private.Load
-	hook *Hook
-}
-
-func (m hookedMethods) ChangeXattr(ctx context.Context, id eggs.InodeID, change *wire.SetXattr) error {
-	op := "SetXattr"
-	if change.Remove {
-		op = "RemoveXattr"
-	}
-	if err := m.hook.run(op, id, change.Name); err != nil {
-		return err
-	}
-	return m.Methods.ChangeXattr(ctx, id, change)
-}
-
-func (m hookedMethods) OpenNoAtime(ctx context.Context, id eggs.InodeID) (io.Closer, error) {
-	if err := m.hook.run("Open", id, ""); err != nil {
-		return nil, err
-	}
-	r, err := m.Methods.OpenNoAtime(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	return hookedReader{r.(clientReader), m.hook, id}, nil
-}
+func (h *Hook) Wrap(c *client.Client) *Hooked { return &Hooked{c, h} }
 
 // Hooked is a client behind a Hook. It has all methods of a client, and so do its writers and readers: a mount takes
 // the same paths as with the client itself. Client documents the methods.
 type Hooked struct {
 	*client.Client
-	private.Handle
 	hook *Hook
 }
 
@@ -253,4 +217,28 @@ func (c *Hooked) Moved(ctx context.Context, dir eggs.InodeID, name string, first
 		return false, err
 	}
 	return c.Client.Moved(ctx, dir, name, first)
+}
+
+// ChangeXattr runs the hook first.
+func (c *Hooked) ChangeXattr(ctx context.Context, id eggs.InodeID, change *wire.SetXattr) error {
+	op := "SetXattr"
+	if change.Remove {
+		op = "RemoveXattr"
+	}
+	if err := c.hook.run(op, id, change.Name); err != nil {
+		return err
+	}
+	return c.Client.ChangeXattr(ctx, id, change)
+}
+
+// OpenNoAtime runs the hook first.
+func (c *Hooked) OpenNoAtime(ctx context.Context, id eggs.InodeID) (client.Reader, error) {
+	if err := c.hook.run("Open", id, ""); err != nil {
+		return nil, err
+	}
+	r, err := c.Client.OpenNoAtime(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return hookedReader{r.(clientReader), c.hook, id}, nil
 }

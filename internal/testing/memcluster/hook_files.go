@@ -7,7 +7,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/erasure"
 )
 
@@ -115,7 +114,7 @@ func (w *hookedWriter) Save(ctx context.Context) error {
 func (w *hookedWriter) Archive(ctx context.Context) error {
 	if w.Size() > 0 {
 		err := w.Save(ctx)
-		if err == nil || errors.Is(err, private.ErrContentLost) {
+		if err == nil || errors.Is(err, client.ErrContentLost) {
 			err = w.run("Archive")
 		}
 		if err != nil {

@@ -63,7 +63,7 @@ func (p protocol) backend(c *client.Client) vfs.Backend {
 	if p == withLeases {
 		return c
 	}
-	return memcluster.WithoutWriteLeases(new(memcluster.Hook).Wrap(c))
+	return memcluster.Leaseless{Hooked: new(memcluster.Hook).Wrap(c)}
 }
 
 // TestModel compares mounts with the reference model.

@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/wire"
 )
 
@@ -46,7 +45,7 @@ func (w *World) filteredClient(name uint64, filter func(wire.Message) wire.Messa
 
 func (w *World) newActor(name uint64, o client.Options) *actor {
 	o.Router, o.Self, o.Clock = w.routes, self, w.now
-	private.Options(&o).Schedule = func(op uint64) { w.scheduleOperation(name, op) }
+	o.Schedule = func(op uint64) { w.scheduleOperation(name, op) }
 	// New draws the ids of the holder and of the registrations at one instant. If they were equal, their streams of
 	// recalls would replace each other.
 	var draws atomic.Uint64

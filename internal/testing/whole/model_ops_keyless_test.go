@@ -9,7 +9,6 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/history"
 	"eggsfs/internal/client/past"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/mount/mountctl"
 	"eggsfs/internal/mount/selfservice"
@@ -32,7 +31,7 @@ func (m *model) planUndelete() {
 	}
 	m.note("%s (%v)", want.path, want.id)
 	m.touched = []string{}
-	tree := private.MaintenanceOf(m.client).Versions()
+	tree := m.client.VersionTree()
 	dir, name := m.split(want.path)
 	versions, err := tree.Dir(dir).Versions(m.ctx, name)
 	m.must(err)
@@ -82,7 +81,7 @@ func checkKeylessHistory(m *model) {
 }
 
 func historyWithKey(m *model, dir eggs.InodeID) (all []oldVersion) {
-	_, err := private.MaintenanceOf(m.client).Versions().Dir(dir).History(m.ctx, func(versions []undelete.Version) error {
+	_, err := m.client.VersionTree().Dir(dir).History(m.ctx, func(versions []undelete.Version) error {
 		for _, v := range versions {
 			all = append(all, oldVersionOf(v.Item))
 		}

@@ -17,7 +17,6 @@ import (
 	"eggsfs/cmd/eggs/internal/mountpath"
 	"eggsfs/cmd/eggs/internal/nodeaddr"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/display"
 )
@@ -32,7 +31,7 @@ type VersionTree struct {
 var mountsTree = VersionTree{Tree: keyless.Tree{}, IsLocal: true}
 
 func ClusterTree(c *client.Client) VersionTree {
-	return VersionTree{Tree: private.MaintenanceOf(c).Versions(), Client: c}
+	return VersionTree{Tree: c.VersionTree(), Client: c}
 }
 
 // Clean checks a path of the command line.
@@ -122,11 +121,11 @@ func (o *Options) openMounted(cmd *cobra.Command, paths []string) (_ VersionTree
 	}
 	source := strings.Split(at.Addresses, ",")
 	_, reaches := mountedBase(ctx, c, at)
-	if !reaches || private.Of(c).HasReaderKey() || !nodeaddr.ClusterOf(c.Routes(), seeds).Includes(source) {
+	if !reaches || c.HasReaderKey() || !nodeaddr.ClusterOf(c.Routes(), seeds).Includes(source) {
 		c.Close()
 		return VersionTree{}, false
 	}
-	return VersionTree{Tree: mountedTree{private.MaintenanceOf(c).Versions(), device}, Client: c, IsLocal: true}, true
+	return VersionTree{Tree: mountedTree{c.VersionTree(), device}, Client: c, IsLocal: true}, true
 }
 
 // connectMounted connects to the cluster of a mount, unless --cluster names one. It returns the addresses that it used.

@@ -17,7 +17,6 @@ import (
 	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/history"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/undelete"
 )
 
@@ -92,7 +91,7 @@ func SmallestBudget(budgets []BudgetLine) (bytes int64) {
 
 // BudgetsOf lists the budgets that apply to the directory at p.
 func BudgetsOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID) ([]BudgetLine, error) {
-	all, err := private.MaintenanceOf(c).Budgets(ctx, dir)
+	all, err := c.Budgets(ctx, dir)
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
@@ -147,7 +146,7 @@ func BudgetsAt(ctx context.Context, t cli.VersionTree, p string) ([]BudgetLine, 
 		var below []history.Budget
 		if past, ok := dir.(*keyless.Dir); ok {
 			below, _ = keyless.Budgets(past.PathAt(at, "")) // the user may not see that time
-		} else if below, err = private.MaintenanceOf(t.Client).Budgets(ctx, v.Target); err != nil {
+		} else if below, err = t.Client.Budgets(ctx, v.Target); err != nil {
 			return nil, err
 		}
 		if len(below) > 0 {
@@ -171,14 +170,14 @@ func budgetsIn(
 			return nil, nil, err
 		}
 		id, _ := cli.DirectoryOf(st.Ino) // Existing has checked it
-		all, err := private.MaintenanceOf(t.Client).Budgets(ctx, id)
+		all, err := t.Client.Budgets(ctx, id)
 		return all, localPathsAbove(dir), err
 	}
 	a, err := fspath.Attr(eggsfs.New(t.Client).WithContext(ctx), dir)
 	if err != nil {
 		return nil, nil, err
 	}
-	all, err := private.MaintenanceOf(t.Client).Budgets(ctx, a.ID)
+	all, err := t.Client.Budgets(ctx, a.ID)
 	return all, pathsAbove(ctx, t.Client, dir), err
 }
 

@@ -13,7 +13,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 )
 
 // cloneFiles is how many files Clone copies concurrently. Each is a few requests that share their commits.
@@ -41,7 +40,8 @@ func NewClone(c *client.Client, sources []string, to string, recursive, noReplac
 func (t *Clone) Run(ctx context.Context, r Reporter) (missing []error) {
 	t.Overwrite = true // a copy costs no more than a comparison
 	s := &cluster{tree: t.c, c: t.c, preserve: t.Preserve, exclusive: t.exclusive, clones: true}
-	return t.run(private.WithCopyBudget(ctx), r, cloneFiles, s, t.sources, func(from string) (plan, error) {
+	s.copies = client.NewCopyBudget()
+	return t.run(ctx, r, cloneFiles, s, t.sources, func(from string) (plan, error) {
 		return t.resolve(ctx, from, t.to, len(t.sources) > 1)
 	})
 }

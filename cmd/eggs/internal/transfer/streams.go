@@ -6,7 +6,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/streams"
 )
 
@@ -23,7 +22,7 @@ func (s *cluster) admitStream(ctx context.Context, dir eggs.InodeID, size int64,
 	if s.streams == nil || size <= streams.MinSpan {
 		return done, nil
 	}
-	if hardDisks, err := private.Of(s.c).WritesToHardDisks(ctx, dir); !hardDisks {
+	if hardDisks, err := s.c.WritesToHardDisks(ctx, dir); !hardDisks {
 		return done, err
 	}
 	span := min(size, streams.MaxSpan)

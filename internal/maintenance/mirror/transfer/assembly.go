@@ -8,7 +8,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/share"
@@ -211,7 +210,7 @@ func (a *assembly) writeFromSource(ctx context.Context, end int64) error {
 func (a *assembly) copyFrom(ctx context.Context, view client.API, id eggs.InodeID, end int64,
 	onRead func(int, error) error,
 ) error {
-	r, err := private.OpenNoAtime(ctx, view, id)
+	r, err := client.OpenNoAtime(ctx, view, id)
 	if err != nil {
 		return onRead(0, err)
 	}

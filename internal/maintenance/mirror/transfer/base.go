@@ -8,7 +8,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/share"
@@ -77,8 +76,8 @@ func (c *Content) copyWhole(ctx context.Context, f *job, base *client.Attr) (cli
 		return nil, err
 	}
 	o := f.options
-	private.Options(&o).NoAtime = true
-	private.Options(&o).ExactCopy = base.Size <= share.MinCopy // or renamed small files would need their space twice
+	o.Copy.NoAtime = true
+	o.Copy.Exact = base.Size <= share.MinCopy // or renamed small files would need their space twice
 
 	rewritten := base.Size // spans that are less safe than the directory asks for cannot be shared
 	if base.Size > share.MinVersion {

@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/lru"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/maintenance/treesync"
@@ -135,7 +134,7 @@ func (c *Content) spanLimit(ctx context.Context, f *treesync.File) (int, error) 
 	if whole <= maxSpan {
 		return whole, nil
 	}
-	if hardDisks, err := private.Of(c.cfg.Replica).WritesToHardDisks(ctx, f.Dir); !hardDisks {
+	if hardDisks, err := c.cfg.Replica.WritesToHardDisks(ctx, f.Dir); !hardDisks {
 		return maxSpan, err
 	}
 	return whole, nil

@@ -17,7 +17,6 @@ import (
 	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/history"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/spill"
 )
@@ -111,7 +110,7 @@ func listVersions(
 ) (failed error) {
 	var keys map[uint64]string
 	if who && t.Client != nil {
-		if keys, failed = private.MaintenanceOf(t.Client).ActorKeys(ctx); failed != nil {
+		if keys, failed = t.Client.ActorKeys(ctx); failed != nil {
 			return failed
 		}
 	}
