@@ -47,7 +47,7 @@ func TestVersionsOfLink(t *testing.T) {
 	link(t, c, eggs.Root, "a", far, "b")
 	change(t, c, far, "b", "3")
 	link(t, c, eggs.Root, "a", far, "late")
-	must(t, beginChange(t, c, far, "b", "half").(client.Archiver).Archive(bg))
+	must(t, beginChange(t, c, far, "b", "half").(client.FileWriter).Archive(bg))
 	wantVersions(t, c, far, "late", "unfinished:half 3")
 	restore(t, c, "/far/late", client.Restore{As: "half"})
 	wantFile(t, c, far, "half", "half", 0)

@@ -75,7 +75,7 @@ func beginChange(t testing.TB, c *client.Client, dir eggs.InodeID, name, data st
 	if first == 0 {
 		first = old.ID
 	}
-	w.(client.Successor).Succeed(client.Succession{First: first, Follows: old.ID, Replaces: old.ID})
+	w.(client.FileWriter).Succeed(client.Succession{First: first, Follows: old.ID, Replaces: old.ID})
 	return w
 }
 
@@ -261,7 +261,7 @@ func TestWriteBehindAndLinks(t *testing.T) {
 		x.wantDeferred(3)
 		w, err := x.wb.Create(bg, x.dir, "plain", client.CreateOptions{})
 		x.ok(err)
-		w.(client.Successor).Succeed(client.Succession{Replaces: plain, MayDefer: true})
+		w.(client.FileWriter).Succeed(client.Succession{Replaces: plain, MayDefer: true})
 		mustClose(t, w)
 		x.wantDeferred(4)
 		wantFile(t, x.other, x.dir, "a", "a", 1)

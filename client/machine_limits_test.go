@@ -148,7 +148,7 @@ func TestWritersShareOnePipeline(t *testing.T) {
 				must(t, c.SetPolicy(bg, eggs.Root, policy, 0))
 				files := writeInTurn(t, c, x.writers, bytes.Repeat(data, 5))
 				for _, f := range files { // their next spans follow the number of writers
-					must(t, f.(client.Saver).Save(bg))
+					must(t, f.(client.FileWriter).Save(bg))
 				}
 				var wg sync.WaitGroup
 				wg.Go(func() {

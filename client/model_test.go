@@ -281,7 +281,7 @@ func (m *twins) quiesced(t *rapid.T, in []int) string {
 func (m *twins) sync(t *rapid.T) {
 	t.Helper()
 	for _, u := range m.real.users {
-		must(t, u.(client.Syncer).Sync(bg))
+		must(t, u.(*client.Client).Sync(bg))
 	}
 }
 

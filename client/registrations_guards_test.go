@@ -38,7 +38,7 @@ func TestDelegateRefusesInvalidNames(t *testing.T) {
 		} {
 			_, err := x.wb.SetLocks(bg, x.dir, name, client.Flock, whole)
 			wantKind(x.T, err, want)
-			wantKind(x.T, w.(client.Mover).Move(bg, x.dir, name), want)
+			wantKind(x.T, w.(client.FileWriter).Move(bg, x.dir, name), want)
 		}
 		_, err := x.wb.SetLocks(bg, x.dir, "db", client.Fcntl+1, whole)
 		wantKind(x.T, err, eggs.Invalid)

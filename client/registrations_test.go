@@ -324,7 +324,7 @@ func TestWriterKeepsDirectory(t *testing.T) {
 func TestMovedWriter(t *testing.T) {
 	withDelegate(t, func(x *delegateTest) {
 		to := mkdir(x.T, x.other, eggs.Root, "to")
-		w := x.create("f", exclusively).(client.Mover)
+		w := x.create("f", exclusively).(client.FileWriter)
 		x.ok(w.Move(bg, to, "g"))
 		x.ok(x.other.Rmdir(bg, eggs.Root, "dir"))
 		wantKind(x.T, w.Move(bg, x.dir, "f"), eggs.NotExist)
@@ -437,7 +437,7 @@ func TestFence(t *testing.T) {
 				_, err := x.wb.SetLocks(bg, x.dir, "more", client.Fcntl, []client.LockRange{firstByte})
 				wantKind(x.T, err, eggs.Evicted)
 				put(x.T, x.wb, eggs.Root, "elsewhere", nil)
-				x.ok(w.(client.Archiver).Archive(bg))
+				x.ok(w.(client.FileWriter).Archive(bg))
 				x.wantLock(x.wb, "db", true)
 				x.ok(x.wb.CheckLocks(bg, x.dir))
 				x.ok(x.wb.Unlink(bg, x.dir, "db", 0))

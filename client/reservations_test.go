@@ -154,7 +154,7 @@ func TestMovedReservation(t *testing.T) {
 		elsewhere := memcluster.Mkdir(t, x.other, eggs.Root, "elsewhere")
 		_, err := x.other.Create(bg, x.dir, "taken", exclusively)
 		x.ok(err)
-		w := x.create("first", exclusively).(client.Reserver)
+		w := x.create("first", exclusively).(client.FileWriter)
 		wantKind(t, w.Reserve(bg, x.dir, "taken"), eggs.Exist)
 		x.wantReserved(x.dir, "first")
 		x.ok(w.Reserve(bg, x.dir, "second"))

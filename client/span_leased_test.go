@@ -48,7 +48,7 @@ func (s *series) write(n int) int {
 		data := content(seriesFileSize + i)
 		mustWrite(s.t, f, data[:len(data)-1])
 		if s.saves {
-			must(s.t, f.(client.Saver).Save(bg))
+			must(s.t, f.(client.FileWriter).Save(bg))
 		}
 		mustWrite(s.t, f, data[len(data)-1:])
 		mustClose(s.t, f)
@@ -124,7 +124,7 @@ func TestSaveUsesLeasedBlocks(t *testing.T) {
 			must(t, err)
 			data := content(seriesFileSize + len(s.files))
 			mustWrite(t, f, data)
-			must(t, f.(client.Archiver).Archive(bg))
+			must(t, f.(client.FileWriter).Archive(bg))
 			s.files = append(s.files, f.ID())
 			must(t, s.c.Close())
 			wantContent(t, s.w.Client(), f.ID(), data)
@@ -142,7 +142,7 @@ func TestSaveAfterDeadline(t *testing.T) {
 		ctx, cancel := context.WithTimeout(bg, 100*time.Millisecond)
 		defer cancel()
 		s.w.Refuse(wire.MethodShard, 1<<30, eggs.Unavailable)
-		wantKind(t, f.(client.Saver).Save(ctx), eggs.Timeout)
+		wantKind(t, f.(client.FileWriter).Save(ctx), eggs.Timeout)
 		s.w.Calm()
 		mustClose(t, f)
 		s.files = append(s.files, f.ID())

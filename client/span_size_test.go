@@ -109,7 +109,7 @@ func TestStreamsReturnTheirShare(t *testing.T) {
 		logs := writeInTurn(t, c, 2, data[:5<<20])
 		for _, f := range logs {
 			for range 2 {
-				must(t, f.(client.Saver).Save(bg))
+				must(t, f.(client.FileWriter).Save(bg))
 				mustWrite(t, f, data[:1<<20])
 			}
 		}

@@ -35,7 +35,7 @@ func version(t *testing.T, c *client.Client, dir eggs.InodeID, data string, s cl
 	f, err := c.Create(bg, dir, "f", client.CreateOptions{})
 	must(t, err)
 	mustWrite(t, f, []byte(data))
-	f.(client.Successor).Succeed(s)
+	f.(client.FileWriter).Succeed(s)
 	mustClose(t, f)
 	return f.ID()
 }
@@ -73,7 +73,7 @@ func TestPinnedID(t *testing.T) {
 			t.Fatalf("%v is used again", f.ID())
 		}
 		seen[f.ID()] = true
-		f.(client.Pinner).Pin()
+		f.(client.FileWriter).Pin()
 		f.Abort()
 	}
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) { // the session is rid of them

@@ -28,7 +28,7 @@ func TestSavedFileOutlivesItsWriter(t *testing.T) {
 		part := content(size)
 		want = append(want, part...)
 		mustWrite(t, f, part)
-		if err := f.(client.Saver).Save(bg); err != nil {
+		if err := f.(client.FileWriter).Save(bg); err != nil {
 			t.Fatalf("save %d: %v", i, err)
 		}
 		back := make([]byte, len(want))

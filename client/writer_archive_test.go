@@ -27,7 +27,7 @@ func archive(t testing.TB, c *client.Client, dir eggs.InodeID, name string, cont
 		_, err = f.Write(content)
 	}
 	must(t, err)
-	return f.(client.Archiver).Archive(bg)
+	return f.(client.FileWriter).Archive(bg)
 }
 
 // TestArchive: an archived file becomes a version, whether or not the name existed, and even if a
@@ -153,7 +153,7 @@ func TestArchiveBesideExclusive(t *testing.T) {
 		must(t, err)
 		again, err := c.Create(bg, dir, "f", client.CreateOptions{Exclusive: true})
 		must(t, err)
-		must(t, killed.(client.Archiver).Archive(bg))
+		must(t, killed.(client.FileWriter).Archive(bg))
 		_, err = other.Create(bg, dir, "f", client.CreateOptions{Exclusive: true})
 		wantKind(t, err, eggs.Exist)
 		mustClose(t, again)
@@ -195,7 +195,7 @@ func TestArchiveFails(t *testing.T) {
 	}
 	must(t, err)
 	must(t, c.Rmdir(bg, eggs.Root, "d"))
-	wantKind(t, f.(client.Archiver).Archive(bg), eggs.NotExist)
+	wantKind(t, f.(client.FileWriter).Archive(bg), eggs.NotExist)
 	var left []string
 	if err := c.Unfinished(bg, 0, func(u client.UnfinishedFile) error {
 		left = append(left, u.Name)
@@ -236,7 +236,7 @@ func TestArchiveAfterRefusedClose(t *testing.T) {
 				first := put(t, x.other, x.dir, name, []byte("first"))
 				w := x.create(name, client.CreateOptions{KeepOpen: true})
 				mustWrite(t, w, want)
-				w.(client.Successor).Succeed(client.Succession{First: first, Follows: first, Replaces: first})
+				w.(client.FileWriter).Succeed(client.Succession{First: first, Follows: first, Replaces: first})
 				current := put(t, x.other, x.dir, name, []byte("second"))
 				_, err := w.Close(bg)
 				wantKind(t, err, eggs.Conflict)
@@ -244,7 +244,7 @@ func TestArchiveAfterRefusedClose(t *testing.T) {
 					x.ok(x.other.Unlink(bg, x.dir, name, 0))
 					current = 0
 				}
-				x.ok(w.(client.Archiver).Archive(bg))
+				x.ok(w.(client.FileWriter).Archive(bg))
 				for _, c := range []*client.Client{x.wb, x.other} {
 					e, err := c.Lookup(bg, x.dir, name)
 					if e.Target != current || err != nil && !errors.Is(err, eggs.NotExist) {

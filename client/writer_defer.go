@@ -8,16 +8,6 @@ import (
 	"eggsfs/internal/model/erasure"
 )
 
-// Deferrer is a Writer whose Close may return before the file is linked. The writers of a Client implement it.
-type Deferrer interface {
-	Writer
-	// LinkErr returns why the file was lost after a successful Close, or nil. It is final after a Sync, even if that
-	// succeeds because another caller's Sync has reported the loss.
-	LinkErr() error
-}
-
-var _ Deferrer = (*writer)(nil)
-
 // LinkErr returns the error of a deferred link.
 func (w *writer) LinkErr() error {
 	w.mu.Lock()

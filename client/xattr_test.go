@@ -21,7 +21,7 @@ func TestIdentityBesideFullXattrs(t *testing.T) {
 		w, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
 		must(t, err)
 		w.SetXattrs(xattrsOfSize(xattrBytes))
-		w.(client.Successor).Succeed(client.Succession{First: first})
+		w.(client.FileWriter).Succeed(client.Succession{First: first})
 		_, err = w.Close(bg)
 		return err
 	}

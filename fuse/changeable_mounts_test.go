@@ -67,7 +67,7 @@ func (r *testMount) succeed(name, more string) error {
 	if err != nil {
 		return err
 	}
-	w.(client.Successor).Succeed(next)
+	w.(client.FileWriter).Succeed(next)
 	if _, err = io.WriteString(w, more); err == nil {
 		_, err = w.Close(r.Context())
 	}

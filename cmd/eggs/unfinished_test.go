@@ -23,7 +23,7 @@ func TestUnfinishedVersions(t *testing.T) {
 		require.NoError(t, err)
 		_, err = half.Write([]byte("half"))
 		require.NoError(t, err)
-		require.NoError(t, half.(client.Archiver).Archive(t.Context()))
+		require.NoError(t, half.(client.FileWriter).Archive(t.Context()))
 	}
 	key := keyFile(t, w)
 	const note = ": this version is unfinished, it was never published\n"

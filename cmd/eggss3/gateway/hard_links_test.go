@@ -58,7 +58,7 @@ func (m mount) change(dir eggs.InodeID, name, contents string) {
 	if first == 0 {
 		first = old.ID
 	}
-	w.(client.Successor).Succeed(client.Succession{First: first, Follows: old.ID, Replaces: old.ID})
+	w.(client.FileWriter).Succeed(client.Succession{First: first, Follows: old.ID, Replaces: old.ID})
 	_, err = io.WriteString(w, contents)
 	require.NoError(m, err)
 	_, err = w.Close(bg)

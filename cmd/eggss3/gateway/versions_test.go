@@ -161,7 +161,7 @@ func TestUnfinishedFilesAreNoVersions(t *testing.T) {
 		require.NoError(t, err)
 		_, err = w.Write([]byte("half"))
 		require.NoError(t, err)
-		require.NoError(t, w.(client.Archiver).Archive(bg))
+		require.NoError(t, w.(client.FileWriter).Archive(bg))
 	}
 	in := s3.ListObjectVersionsInput{Bucket: pointer("bucket"), MaxKeys: pointer(int32(9))}
 	out, err := g.ListObjectVersions(bg, &in)

@@ -132,7 +132,7 @@ func (s *scene) write(ctx context.Context, target, text string) error {
 		if strings.HasSuffix(target, "&") {
 			next.Link.FirstOfOpen = cmp.Or(old.Versioning.FirstOfOpen, old.ID)
 		}
-		w.(client.Successor).Succeed(next)
+		w.(client.FileWriter).Succeed(next)
 	}
 	if _, err := w.Write([]byte(text)); err != nil {
 		return err

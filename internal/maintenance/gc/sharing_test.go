@@ -84,7 +84,7 @@ func TestRefusedCopy(t *testing.T) {
 				t.Errorf("after the refusal: %+v, %v", a, err)
 			}
 			if w.SetXattrs(nil); archive {
-				err = w.(client.Archiver).Archive(bg)
+				err = w.(client.FileWriter).Archive(bg)
 			} else {
 				w.Rename("free")
 				_, err = w.Close(bg)
@@ -111,7 +111,7 @@ func TestRetain(t *testing.T) {
 		if _, err := w.ReadAt(got, 0); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("the retained file has other bytes: %v", err)
 		}
-		w.(client.Saver).Leave()
+		w.(client.FileWriter).Leave()
 		time.Sleep(3 * time.Hour)
 	})
 }

@@ -30,7 +30,7 @@ func (x *changes) play(script string) {
 			require.NoError(x.t, err)
 		}
 		if n := len(x.all); n > 0 {
-			w.(client.Successor).Succeed(client.Succession{First: x.all[0].id, Follows: x.all[n-1].id})
+			w.(client.FileWriter).Succeed(client.Succession{First: x.all[0].id, Follows: x.all[n-1].id})
 		}
 		_, err = w.Close(bg)
 		require.NoError(x.t, err)

@@ -6,8 +6,6 @@ import (
 	"eggsfs/client"
 )
 
-var _ client.Archiver = (*writer)(nil)
-
 // Save does nothing: a Memory is not durable.
 func (w *writer) Save(context.Context) error { return nil }
 

@@ -108,8 +108,6 @@ func (w *writer) Attr() client.Attr {
 	return w.attr
 }
 
-var _ client.Successor = (*writer)(nil)
-
 // Succeed sets the version that the file succeeds.
 func (w *writer) Succeed(s client.Succession) {
 	w.m.s.mu.Lock()

@@ -57,7 +57,7 @@ func archived(t *testing.T, r *Fixture) {
 	was, at := r.tree(t, r.API, r.Dir, ""), moment()
 	for _, name := range []string{"there", "new", "there"} {
 		w := r.begin(t, r.Dir, name, 0o644, []byte("half"))
-		want(t, w.(client.Archiver).Archive(r.Ctx), eggs.Other)
+		want(t, w.(archiver).Archive(r.Ctx), eggs.Other)
 		a, err := r.Other.Stat(r.Ctx, w.ID())
 		if want(t, err, eggs.Other); !a.Unfinished || a.Size != 4 || string(r.Read(t, w.ID())) != "half" {
 			t.Fatalf("%s is kept as %+v", name, a)

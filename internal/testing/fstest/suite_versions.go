@@ -1,6 +1,7 @@
 package fstest
 
 import (
+	"context"
 	"testing"
 
 	"eggsfs/client"
@@ -14,7 +15,7 @@ func (r *Fixture) next(t *testing.T, c client.API, name, data string, s client.S
 	want(t, err, eggs.Other)
 	_, err = w.Write([]byte(data))
 	want(t, err, eggs.Other)
-	w.(client.Successor).Succeed(s)
+	w.(successor).Succeed(s)
 	_, err = w.Close(r.Ctx)
 	return w.ID(), err
 }
@@ -58,9 +59,24 @@ func init() {
 			}
 			_, err = r.next(t, r.Other, name, "another file", client.Succession{New: true})
 			want(t, err, eggs.Other)
-			if got, err := r.API.(client.Tracker).Moved(r.Ctx, r.Dir, name, first); err != nil || got != moved {
+			if got, err := r.API.(tracker).Moved(r.Ctx, r.Dir, name, first); err != nil || got != moved {
 				t.Errorf("%s: Moved says %v, %v", name, got, err)
 			}
 		}
 	}})
 }
+
+// Methods of a client and its writers that Memory has too.
+type (
+	archiver  interface{ Archive(context.Context) error }
+	successor interface{ Succeed(client.Succession) }
+	tracker   interface {
+		Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error)
+	}
+)
+
+var (
+	_ archiver  = (*writer)(nil)
+	_ successor = (*writer)(nil)
+	_ tracker   = (*Memory)(nil)
+)

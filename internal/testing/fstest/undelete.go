@@ -83,8 +83,6 @@ func (m *Memory) ResurrectDir(ctx context.Context, target, dir eggs.InodeID, nam
 	return nil
 }
 
-var _ client.Tracker = (*Memory)(nil)
-
 // Moved reports whether a file was renamed away from a name.
 func (m *Memory) Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error) {
 	if err := m.begin(ctx, "Moved", dir, name); err != nil {

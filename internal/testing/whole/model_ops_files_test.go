@@ -86,7 +86,7 @@ func (m *model) upload(dir eggs.InodeID, name string, source version, keep int, 
 	defer w.Abort()
 	m.copyACL(source, w)
 	if _, err = w.Write(more); err == nil && len(more)%3 == 0 { // as fsync(2) does
-		err = w.(client.Saver).Save(m.ctx)
+		err = w.(client.FileWriter).Save(m.ctx)
 	}
 	if err == nil {
 		_, err = w.Close(m.ctx)
