@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -44,18 +45,18 @@ func TestBusyDisksAreAwaited(t *testing.T) {
 			"write zeros": func(t *testing.T, c *client.Client) error { return write(t, c, make([]byte, len(want))) },
 			"check":       func(_ *testing.T, c *client.Client) error { return c.CheckBlock(bg, span.Blocks[0]) },
 			"list": func(_ *testing.T, c *client.Client) error {
-				_, _, err := c.ListBlocks(bg, w.Disks()[0].ID, 0, 10)
+				_, _, err := blocks.New(c).ListBlocks(bg, w.Disks()[0].ID, 0, 10)
 				return err
 			},
 			"erase": func(_ *testing.T, c *client.Client) error {
 				cert := &wire.Certificate{Disk: span.Blocks[0].Disk, Block: 1 << 40}
 				cert.Mac = w.Key.Blocks().EraseMAC(auth.BlockCert{Disk: eggs.DiskID(cert.Disk), Block: 1 << 40})
-				_, err := c.EraseBlock(bg, cert)
+				_, err := blocks.New(c).EraseBlock(bg, cert)
 				return err
 			},
 			"repair": func(t *testing.T, c *client.Client) error {
 				s := spansOf(t, c, id)[0]
-				rec, err := c.RecoverBlocks(bg, s, []int{5})
+				rec, err := blocks.New(c).RecoverBlocks(bg, s, []int{5})
 				if err != nil {
 					return err
 				}
@@ -64,7 +65,7 @@ func TestBusyDisksAreAwaited(t *testing.T) {
 					t.Errorf("%d blocks were copied, %v are bad", rec.Copied, rec.Bad)
 				}
 				allBusy(w, 3)
-				return c.ReplaceBlocks(bg, s, rec.Blocks, nil)
+				return blocks.New(c).ReplaceBlocks(bg, s, rec.Blocks, nil)
 			},
 		} {
 			t.Log(name)
@@ -90,7 +91,7 @@ func TestDisksStayBusy(t *testing.T) {
 		client.SetBusyWait(c, time.Nanosecond)
 
 		allBusy(w, math.MaxInt)
-		_, err := c.RecoverBlocks(bg, span, []int{0})
+		_, err := blocks.New(c).RecoverBlocks(bg, span, []int{0})
 		wantKind(t, err, eggs.Busy)
 		f, err := c.Create(bg, eggs.Root, "g", client.CreateOptions{})
 		must(t, err)

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -448,7 +449,7 @@ func TestListBlocks(t *testing.T) {
 		id := put(t, c, eggs.Root, fmt.Sprint(i), want)
 		found := 0
 		for _, d := range c.Routes().Disks {
-			blocks, end, err := c.ListBlocks(bg, eggs.DiskID(d.Id), 0, 1000)
+			blocks, end, err := blocks.New(c).ListBlocks(bg, eggs.DiskID(d.Id), 0, 1000)
 			if err != nil || !end {
 				t.Fatal(err, end)
 			}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"eggsfs/client"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/bubble"
 )
@@ -18,7 +19,7 @@ func TestMakeKeyAfterRotation(t *testing.T) {
 		c, err := client.Open(bg, cfg)
 		must(t, err)
 		defer c.Close()
-		_, err = c.Keys(bg) // it connects to the coordinator
+		_, err = keys.List(bg, c) // it connects to the coordinator
 		must(t, err)
 		next, err := w.Key.Rotate()
 		must(t, err)

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
@@ -72,7 +73,7 @@ func (x *drainTest) partition() {
 
 func (x *drainTest) wantUnflushed(err error) {
 	x.Helper()
-	if u, ok := errors.AsType[*client.UnflushedError](err); !ok || len(u.Clients) != 1 {
+	if u, ok := errors.AsType[*mirrors.UnflushedError](err); !ok || len(u.Clients) != 1 {
 		x.Fatalf("got %v, want one client that has not responded", err)
 	}
 }
@@ -80,7 +81,7 @@ func (x *drainTest) wantUnflushed(err error) {
 // wantFollow checks that Follow succeeds, and that the volume has the file.
 func (x *drainTest) wantFollow() {
 	x.Helper()
-	_, err := x.admin.Follow(bg, x.mirror)
+	_, err := mirrors.Follow(bg, x.admin, x.mirror)
 	must(x, err)
 	_, err = x.admin.Lookup(bg, x.dir, "pending")
 	must(x, err)
@@ -92,10 +93,10 @@ func TestFollowWithSilentClient(t *testing.T) {
 	runDrainTest(t, func(x *drainTest) {
 		x.partition()
 		other := memcluster.MakeVolume(x, x.admin, eggs.Root, "other", nil)
-		_, err := x.admin.Follow(bg, &wire.Mirror{Volume: uint64(other)})
+		_, err := mirrors.Follow(bg, x.admin, &wire.Mirror{Volume: uint64(other)})
 		must(x, err)
 		time.Sleep(20 * time.Second)
-		_, err = x.admin.Follow(bg, x.mirror)
+		_, err = mirrors.Follow(bg, x.admin, x.mirror)
 		x.wantUnflushed(err)
 		mkdir(x.T, x.admin, x.volume, "still writable")
 		x.net.Heal()
@@ -116,7 +117,7 @@ func TestFollowAfterClientHasExited(t *testing.T) {
 func TestForceFollow(t *testing.T) {
 	runDrainTest(t, func(x *drainTest) {
 		x.partition()
-		_, skipped, err := x.admin.ForceFollow(bg, x.mirror)
+		_, skipped, err := mirrors.ForceFollow(bg, x.admin, x.mirror)
 		if must(x, err); len(skipped) != 1 {
 			x.Fatalf("it has skipped %v", skipped)
 		}
@@ -134,11 +135,11 @@ func TestInterruptedFollowWithSilentClient(t *testing.T) {
 	runDrainTest(t, func(x *drainTest) {
 		x.partition()
 		x.w.Refuse(wire.MethodShard, 1, eggs.E("test", eggs.Invalid, ""))
-		_, err := x.admin.Follow(bg, x.mirror)
+		_, err := mirrors.Follow(bg, x.admin, x.mirror)
 		wantCause(x.T, err, eggs.Invalid, "Follow")
-		_, err = x.admin.TakeOverMirror(bg, x.volume)
+		_, err = mirrors.TakeOver(bg, x.admin, x.volume)
 		x.wantUnflushed(err)
-		must(x, x.admin.CancelFollow(bg, x.volume))
+		must(x, mirrors.CancelFollow(bg, x.admin, x.volume))
 		x.net.Heal()
 		must(x, x.wb.Sync(bg))
 		mkdir(x.T, x.admin, x.volume, "writable")
@@ -147,7 +148,7 @@ func TestInterruptedFollowWithSilentClient(t *testing.T) {
 
 // TestUnflushedNames: the message says where a mount runs, and a client's text cannot control the terminal.
 func TestUnflushedNames(t *testing.T) {
-	got := client.Unflushed{{MountPoint: []byte("/mnt"), Host: "a\x1b", Pid: 7}, {Program: "0.1"}}.String()
+	got := mirrors.Unflushed{{MountPoint: []byte("/mnt"), Host: "a\x1b", Pid: 7}, {Program: "0.1"}}.String()
 	if !strings.HasPrefix(got, "/mnt on ") || !strings.Contains(got, "(pid 7), an unidentified") ||
 		strings.Contains(got, "\x1b") {
 		t.Errorf("got %q", got)

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/memcluster"
@@ -589,9 +590,9 @@ func (m *twins) repair(t *rapid.T) {
 	}
 	s := rapid.SampledFrom(spans).Draw(t, "span")
 	i := rapid.IntRange(0, len(s.Blocks)-1).Draw(t, "block")
-	rec, err := c.RecoverBlocks(bg, s, []int{i})
+	rec, err := blocks.New(c).RecoverBlocks(bg, s, []int{i})
 	must(t, err)
 	defer rec.Release()
-	must(t, c.ReplaceBlocks(bg, s, map[int][]byte{i: rec.Blocks[i]}, nil))
+	must(t, blocks.New(c).ReplaceBlocks(bg, s, map[int][]byte{i: rec.Blocks[i]}, nil))
 	t.Logf("block %d of #%d at %d is on another disk", i, m.real.number[id], s.Offset)
 }

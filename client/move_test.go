@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -78,7 +79,7 @@ func collectTransient(c *client.Client, id eggs.InodeID) (erased int, err error)
 		return 0, err
 	}
 	for _, cert := range reply.Results[0].GetSpanCondemned().GetErase() {
-		if _, err := c.EraseBlock(bg, cert); err != nil {
+		if _, err := blocks.New(c).EraseBlock(bg, cert); err != nil {
 			return erased, err
 		}
 		erased++

@@ -34,7 +34,7 @@ func (u *spanUpload) shortageLasts(ctx context.Context) bool {
 func (u *spanUpload) disksSoon(ctx context.Context) (n int) {
 	ctx, cancel := context.WithTimeout(ctx, factsWait)
 	defer cancel()
-	facts, err := u.file.c.facts(ctx)
+	facts, err := u.file.c.Facts(ctx)
 	if err != nil {
 		return 2 * eggs.MaxParity // unknown
 	}

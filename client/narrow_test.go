@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -59,7 +60,7 @@ func TestWidth(t *testing.T) {
 		r, err := c.Open(bg, id)
 		must(t, err)
 		for _, s := range spansOf(t, c, id) {
-			err := c.Widen(bg, s)
+			err := blocks.New(c).Widen(bg, s)
 			if p.Blocks() == 6 {
 				wantKind(t, err, eggs.Invalid)
 				continue
@@ -67,7 +68,7 @@ func TestWidth(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", p, err)
 			}
-			wantKind(t, c.Widen(bg, s), eggs.Conflict) // the span has changed meanwhile
+			wantKind(t, blocks.New(c).Widen(bg, s), eggs.Conflict) // the span has changed meanwhile
 		}
 		for _, s := range spansOf(t, c, id) {
 			if s.Parity != (eggs.Parity{D: 4, P: 2}) || s.Want != (eggs.Parity{}) {

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
@@ -24,10 +25,10 @@ func TestQueuedRepairIsNoStall(t *testing.T) {
 		must(t, err)
 		ctx := blockio.WithPriority(bg, wire.BlockRequest_REPAIR)
 		must(t, c.CheckBlock(ctx, spans[0].Blocks[0]))
-		rec, err := c.RecoverBlocks(ctx, spans[0], []int{0})
+		rec, err := blocks.New(c).RecoverBlocks(ctx, spans[0], []int{0})
 		must(t, err)
 		defer rec.Release()
-		must(t, c.ReplaceBlocks(ctx, spans[0], rec.Blocks, nil))
+		must(t, blocks.New(c).ReplaceBlocks(ctx, spans[0], rec.Blocks, nil))
 		queued := 0
 		for _, d := range w.Disks() {
 			queued += d.Background()

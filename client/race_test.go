@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/testing/memcluster"
 )
 
@@ -23,9 +24,9 @@ func moveAll(t *testing.T, c *client.Client, id eggs.InodeID) {
 			for i, b := range s.Blocks {
 				all, old = append(all, i), append(old, eggs.DiskID(b.Disk))
 			}
-			rec, err := c.RecoverBlocks(bg, s, all)
+			rec, err := blocks.New(c).RecoverBlocks(bg, s, all)
 			if err == nil {
-				err = c.ReplaceBlocks(bg, s, rec.Blocks, old)
+				err = blocks.New(c).ReplaceBlocks(bg, s, rec.Blocks, old)
 				rec.Release()
 			}
 			must(t, err)

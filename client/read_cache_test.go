@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
@@ -113,7 +114,7 @@ func TestCachedSpanOfMovedBlocks(t *testing.T) {
 		w, other := smallSpans(t, memcluster.Config{Nodes: 4, Disks: 4, Network: inMemory(t)})
 		c, want := w.ClientWith(client.Options{Lease: true}), content(100_000)
 		id := put(t, other, eggs.Root, "f", want)
-		for _, blocks := range [][]int{{0}, {0, 1, 2, 3, 4, 5}} {
+		for _, moved := range [][]int{{0}, {0, 1, 2, 3, 4, 5}} {
 			wantContent(t, c, id, want)
 			spans, _, err := other.BlockSpans(bg, id, 0)
 			must(t, err)
@@ -121,16 +122,16 @@ func TestCachedSpanOfMovedBlocks(t *testing.T) {
 			for _, b := range spans[0].Blocks {
 				old = append(old, eggs.DiskID(b.Disk))
 			}
-			rec, err := other.RecoverBlocks(bg, spans[0], blocks)
+			rec, err := blocks.New(other).RecoverBlocks(bg, spans[0], moved)
 			must(t, err)
-			must(t, other.ReplaceBlocks(bg, spans[0], rec.Blocks, old))
+			must(t, blocks.New(other).ReplaceBlocks(bg, spans[0], rec.Blocks, old))
 			rec.Release()
 			collectAll(t, other)
 			before := c.Counters().Rebuilt
 			wantContent(t, c, id, want)
 			finishBackground()
 			if n := c.Counters(); n.BadBlocks != 0 || n.Rebuilt != before+1 {
-				t.Fatalf("%d blocks moved: %d reported, %d reconstructions", len(blocks), n.BadBlocks, n.Rebuilt-before)
+				t.Fatalf("%d blocks moved: %d reported, %d reconstructions", len(moved), n.BadBlocks, n.Rebuilt-before)
 			}
 			if wantContent(t, c, id, want); c.Counters().Rebuilt != before+1 {
 				t.Fatal("the stale span is still in use")

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/peers"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
@@ -53,7 +54,7 @@ func (x *delegateTest) setPath(p memnet.Path) {
 
 func (x *delegateTest) evict() {
 	x.Helper()
-	n, err := x.other.Evict(bg, x.wb.ID(), x.dir)
+	n, err := peers.Evict(bg, x.other, x.wb.ID(), x.dir)
 	x.ok(x.count(1, n, err))
 }
 

@@ -32,3 +32,29 @@ func (c *Client) writable(ctx context.Context, dir eggs.InodeID) (effective, err
 	}
 	return f, err
 }
+
+// Mirror returns the mirror of a volume. Kind NotExist.
+func (c *Client) Mirror(ctx context.Context, volume eggs.InodeID) (*wire.Mirror, error) {
+	list := &wire.ListMirrors{After: uint64(volume) - 1, Limit: 1}
+	ans, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListMirrors{ListMirrors: list}})
+	page := ans.GetMirrors()
+	if err == nil && (len(page) == 0 || page[0].Volume != uint64(volume)) {
+		err = eggs.E("", eggs.NotExist, "the volume follows no source")
+	}
+	if err != nil {
+		return nil, fail("Mirror", volume, "", err)
+	}
+	return page[0], nil
+}
+
+type mirrorTokenKey struct{}
+
+// WithMirrorToken returns a context in which every change of a call is made by a mirror's writer.
+func WithMirrorToken(ctx context.Context, token uint64) context.Context {
+	return context.WithValue(ctx, mirrorTokenKey{}, token)
+}
+
+func mirrorToken(ctx context.Context) uint64 {
+	token, _ := ctx.Value(mirrorTokenKey{}).(uint64)
+	return token
+}

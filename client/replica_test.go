@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
@@ -26,7 +27,7 @@ func TestReplicaRefusesChanges(t *testing.T) {
 	x := newVolumeTest(t, nil)
 	dir := mkdir(t, x.admin, x.volume, "d")
 	file := put(t, x.admin, x.volume, "f", []byte("text"))
-	mirror, err := x.admin.Follow(bg, &wire.Mirror{Volume: uint64(x.volume)})
+	mirror, err := mirrors.Follow(bg, x.admin, &wire.Mirror{Volume: uint64(x.volume)})
 	must(t, err)
 	c := x.w.ConfinedClient(x.volume, client.Options{Lease: true, WriteBehind: true})
 	_, err = c.Create(bg, dir, "new", client.CreateOptions{})
@@ -86,7 +87,7 @@ func followDuringWriteBehind(t *testing.T, delay time.Duration) {
 	}()
 	<-started
 	time.Sleep(delay)
-	_, err := x.admin.Follow(bg, &wire.Mirror{Volume: uint64(x.volume)})
+	_, err := mirrors.Follow(bg, x.admin, &wire.Mirror{Volume: uint64(x.volume)})
 	must(t, err)
 	n := <-acknowledged
 	must(t, c.Sync(bg))
@@ -104,16 +105,16 @@ func TestInterruptedFollowAndPromote(t *testing.T) {
 		return err
 	}
 	x.w.Refuse(wire.MethodShard, 1, failure)
-	_, err := x.admin.Follow(bg, &wire.Mirror{Volume: uint64(x.volume)})
+	_, err := mirrors.Follow(bg, x.admin, &wire.Mirror{Volume: uint64(x.volume)})
 	wantCause(t, err, eggs.Invalid, "Follow")
-	mirror, err := x.admin.TakeOverMirror(bg, x.volume)
+	mirror, err := mirrors.TakeOver(bg, x.admin, x.volume)
 	must(t, err)
 	for _, dir := range dirs {
 		wantReplica(t, "after the takeover", touch(dir))
 	}
 	x.w.Refuse(wire.MethodShard, 1, failure)
 	wantCause(t, mirror.Promote(bg), eggs.Invalid, "Promote")
-	mirror, err = x.admin.TakeOverMirror(bg, x.volume)
+	mirror, err = mirrors.TakeOver(bg, x.admin, x.volume)
 	must(t, err)
 	if state := mirror.Record().State; state != wire.Mirror_PROMOTING {
 		t.Errorf("the state is %v", state)

@@ -126,8 +126,8 @@ func (c *Client) QueryCDC(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswe
 	return ans, err
 }
 
-// facts returns the cluster's durable facts, which are read-only.
-func (c *Client) facts(ctx context.Context) (*wire.Facts, error) {
+// Facts returns the cluster's durable facts, which are read-only.
+func (c *Client) Facts(ctx context.Context) (*wire.Facts, error) {
 	return c.lastFacts.Fetch(ctx, c.QueryCDC)
 }
 

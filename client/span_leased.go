@@ -79,9 +79,9 @@ func (w *writer) sendLeased(ctx context.Context, l erasure.Layout, commit func()
 		cert.Size, cert.Crc = l.BlockSize(), u.enc.BlockCRCs[i]
 	}
 	proofs, failures := u.putBlocks(ctx, slot.Certificates)
-	if failures.err != nil {
+	if failures.Err != nil {
 		w.c.replaced.Add(1)
-		w.c.log.Debug("leased blocks failed, others are chosen", "file", w.ID(), "err", failures.err)
+		w.c.log.Debug("leased blocks failed, others are chosen", "file", w.ID(), "err", failures.Err)
 		return false, nil
 	}
 	s.setLeased(&wire.AddLeasedSpan{Span: u.describe(), Lease: slot.Lease, Proofs: proofs})

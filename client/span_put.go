@@ -39,41 +39,9 @@ type blockPuts struct {
 	timer *time.Timer
 }
 
-// putFailures are the failed writes of one attempt at a span.
-type putFailures struct {
-	bad     []eggs.DiskID // they failed or stalled
-	refused []eggs.DiskID // those of bad that answered with an error
-	broken  []eggs.DiskID // those of refused that answered with Kind BadDisk
-	busy    []eggs.DiskID // they are overloaded, and may get the span again
-	err     error         // nil: all blocks were written
-}
-
-func (f *putFailures) add(d eggs.DiskID, err error) {
-	if blockio.IsBusy(err) {
-		f.busy = append(f.busy, d)
-	} else {
-		f.bad = append(f.bad, d)
-	}
-	if !blockio.Transient(err) {
-		f.refused = append(f.refused, d)
-	}
-	if eggs.KindOf(err) == eggs.BadDisk {
-		f.broken = append(f.broken, d)
-	}
-	f.err = errors.Join(f.err, err)
-}
-
-// final returns the error of the last attempt: Kind BadDisk, or Timeout if the disks were only busy.
-func (f *putFailures) final(op string) error {
-	if len(f.bad) == 0 {
-		return &eggs.Error{Op: op, Kind: eggs.Timeout, Disks: f.busy, Err: errors.New(f.err.Error())}
-	}
-	return &eggs.Error{Op: op, Kind: eggs.BadDisk, Disks: f.bad, Err: errors.New(f.err.Error())}
-}
-
 // putBlocks writes all blocks concurrently. A stalled write fails if other disks are available.
 func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
-	proofs []*wire.Proof, failures putFailures,
+	proofs []*wire.Proof, failures blockio.PutFailures,
 ) {
 	proofs = make([]*wire.Proof, len(certs))
 	p := &blockPuts{u: u, certs: certs, started: time.Now(), left: make(map[int]context.CancelCauseFunc)}
@@ -99,7 +67,7 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			failures.add(diskOf(cert), perr)
+			failures.Add(diskOf(cert), perr)
 			switch {
 			case ctx.Err() != nil, blockio.IsBusy(perr), cert.Open && refusesSlot(perr):
 			case errors.Is(perr, errStalled) && p.spared.Load():

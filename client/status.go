@@ -9,13 +9,14 @@ import (
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/delta"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
 const (
-	// statusTimeout is how long a request for a status may make no progress.
-	statusTimeout = 2 * time.Second
+	// StatusTimeout is how long a request for a status may make no progress.
+	StatusTimeout = 2 * time.Second
 	// electionTime is how long groups take to elect a leader after a failure or a transfer.
 	electionTime = 500 * time.Millisecond
 )
@@ -74,7 +75,7 @@ func (c *Client) askStatus(ctx context.Context, node eggs.NodeID, q *wire.GetNod
 			return nil, fail("NodeStatus", 0, node.String(), err)
 		}
 	}
-	ctx, cancel := progress.WithTimeout(ctx, statusTimeout+time.Since(began))
+	ctx, cancel := progress.WithTimeout(ctx, StatusTimeout+time.Since(began))
 	defer cancel()
 	msg, err := c.CallNode(ctx, node, wire.MethodNodeStatus, q, func() wire.Message { return &wire.NodeStatus{} })
 	if err != nil {
@@ -145,7 +146,7 @@ func PlainCause(text string) string { return health.PlainCause(text) }
 // rootSpan is the span policy that the root sets itself. It is nil when there is none, or when the root does not
 // respond soon.
 func (c *Client) rootSpan(ctx context.Context) eggs.SpanPolicy {
-	ctx, cancel := progress.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, StatusTimeout)
 	defer cancel()
 	a, err := c.direct.stat(ctx, eggs.Root)
 	if err != nil {
@@ -157,7 +158,7 @@ func (c *Client) rootSpan(ctx context.Context) eggs.SpanPolicy {
 // collectStatus collects the status reports of all nodes.
 func (c *Client) collectStatus(ctx context.Context) (*health.Input, error) {
 	r := c.Routes()
-	for end := time.Now().Add(statusTimeout); len(r.Nodes) == 0; r = c.Routes() { // a node that has started just now
+	for end := time.Now().Add(StatusTimeout); len(r.Nodes) == 0; r = c.Routes() { // a node that has started just now
 		select {
 		case <-c.o.Router.Changed():
 		case <-time.After(time.Until(end)):
@@ -198,4 +199,20 @@ func (s *ClusterStatus) Hosts() map[eggs.NodeID]string {
 		}
 	}
 	return hosts
+}
+
+// MissingDisks returns the disks that no node serves now: those that may come back, and those that are retired. A disk
+// that hangs is not served.
+func MissingDisks(st *ClusterStatus) (down, gone []eggs.DiskID) {
+	served := &wire.Routes{}
+	for _, n := range st.Nodes {
+		served.Nodes = append(served.Nodes, &wire.RouteNode{Id: n.Id, Alive: true})
+		for _, d := range n.Disks {
+			if d.Error == "" && d.HungNs == 0 {
+				served.Disks = append(served.Disks, &wire.RouteDisk{Id: d.Id, Node: n.Id})
+			}
+		}
+	}
+	t := safety.NewTopology(st.NewestFacts(), served)
+	return t.Down, t.Gone
 }

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
@@ -149,7 +150,7 @@ func TestVolumeLifecycle(t *testing.T) {
 	_, err := c.MakeVolume(bg, x.volume, "inner", client.CreateOptions{}, nil)
 	wantCause(t, err, eggs.Invalid, "inside another volume")
 	for _, id := range []eggs.InodeID{0, eggs.Root, x.parent} {
-		_, err = c.MakeVolumeKey(bg, id, "client", "k", file)
+		_, err = keys.MakeForVolume(bg, c, id, "client", "k", file)
 		wantCause(t, err, eggs.NotExist, "no such volume")
 	}
 	wantCause(t, c.RemoveVolume(bg, eggs.Root, "tenants"), eggs.Invalid, "not the root of a volume")
@@ -159,13 +160,13 @@ func TestVolumeLifecycle(t *testing.T) {
 	if all, err := c.Volumes(bg); err != nil || len(all) != 1 || all[0] != want {
 		t.Errorf("Volumes = %+v, %v; want %+v", all, err, want)
 	}
-	_, err = c.MakeVolumeKey(bg, x.volume, "client", "k", file)
+	_, err = keys.MakeForVolume(bg, c, x.volume, "client", "k", file)
 	must(t, err)
 	if info, err := client.ReadKeyFile(file); err != nil || info.Volume != x.volume {
 		t.Errorf("the key file is %+v: %v", info, err)
 	}
 	wantCause(t, c.RemoveVolume(bg, eggs.Root, "moved"), eggs.Conflict, "revoke it first")
-	must(t, c.RevokeKey(bg, "k"))
+	must(t, keys.Revoke(bg, c, "k"))
 	must(t, c.RemoveVolume(bg, eggs.Root, "moved"))
 	if all, err := c.Volumes(bg); err != nil || len(all) != 0 {
 		t.Errorf("after the removal, Volumes = %+v, %v", all, err)

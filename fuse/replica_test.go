@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -17,7 +18,7 @@ func TestReplica(t *testing.T) {
 	changeable := memcluster.Mkdir(t, r.api, ann, "changeable")
 	memcluster.Put(t, r.api, changeable, "f", 3)
 	r.ok(r.api.SetPolicy(t.Context(), changeable, &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}, 0))
-	mirror, err := r.api.Follow(t.Context(), &wire.Mirror{Volume: uint64(ann)})
+	mirror, err := mirrors.Follow(t.Context(), r.api, &wire.Mirror{Volume: uint64(ann)})
 	r.ok(err)
 	r.volume, r.root, r.writeBehind = ann, 0, true
 	r.m, r.dir = r.mount()

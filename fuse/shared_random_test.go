@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/internal/client/peers"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/memcluster"
@@ -299,7 +300,7 @@ func (r *sharedRun) evict(m int) {
 	r.ok(r.clients[m].Flush(r.Context()))
 	top, err := r.api.Lookup(r.Context(), r.root, r.top)
 	r.ok(err)
-	_, err = r.api.Evict(r.Context(), r.clients[m].ID(), top.Target)
+	_, err = peers.Evict(r.Context(), r.api, r.clients[m].ID(), top.Target)
 	r.expect(m, "evicted", err, nil)
 }
 

@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -110,7 +111,7 @@ func TestReplicasLackReads(t *testing.T) {
 	s := newCommandScript(t)
 	s.run(cli.ExitOK, "volume make /own")
 	s.run(cli.ExitOK, "volume make /replica")
-	_, err := s.c.Follow(t.Context(), &wire.Mirror{Volume: uint64(s.attr("/replica").ID)})
+	_, err := mirrors.Follow(t.Context(), s.c, &wire.Mirror{Volume: uint64(s.attr("/replica").ID)})
 	require.NoError(t, err)
 	for _, line := range []string{"du -q --unread 30d", "find -q -atime +30"} {
 		s.run(cli.ExitOK, line, "lack the reads of their sources: /replica")

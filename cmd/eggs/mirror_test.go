@@ -12,6 +12,7 @@ import (
 	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/cmd/eggs/internal/commands/mirrorcmd"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
@@ -115,7 +116,7 @@ func TestMirrorCommands(t *testing.T) {
 	}
 	b.runDuring(mirrorcmd.ExitFenced, "mirror run /v --every 1ms"+a.key, wire.MirrorFenced, func(func()) {
 		nextRound()
-		_, err := b.c.TakeOverMirror(t.Context(), b.attr("/v").ID)
+		_, err := mirrors.TakeOver(t.Context(), b.c, b.attr("/v").ID)
 		require.NoError(t, err)
 	})
 	b.runDuring(cli.ExitOK, "mirror run /v --every 1ms"+a.key, "/v: stopped", func(interrupt func()) {
@@ -132,7 +133,7 @@ func TestMirrorCommands(t *testing.T) {
 	b.run(cli.ExitOK, "cat /v/newest", "four")
 
 	// The replica is changed with the token, and that tree is recorded as the last round's.
-	w, err := b.c.TakeOverMirror(t.Context(), b.attr("/v").ID)
+	w, err := mirrors.TakeOver(t.Context(), b.c, b.attr("/v").ID)
 	require.NoError(t, err)
 	ctx, volume, base := w.Context(t.Context()), b.attr("/v").ID, b.record().Base
 	require.NoError(t, b.c.Unlink(ctx, volume, "newest", b.attr("/v/newest").ID))
@@ -170,7 +171,7 @@ func TestMirrorRunWaitsForSource(t *testing.T) {
 	}
 	b.runDuring(mirrorcmd.ExitFenced, "mirror run /v"+b.key, wire.MirrorFenced, func(func()) {
 		wait.Until(t, "the reason", func() bool { return strings.Contains(b.record().Error, "no node of the source") })
-		_, err := b.c.TakeOverMirror(t.Context(), b.attr("/v").ID)
+		_, err := mirrors.TakeOver(t.Context(), b.c, b.attr("/v").ID)
 		require.NoError(t, err)
 	})
 }

@@ -24,6 +24,8 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggscsi/mounts"
 	"eggsfs/cmd/eggscsi/plugin"
+	"eggsfs/internal/client/keys"
+	"eggsfs/internal/client/peers"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -161,7 +163,7 @@ func (v *volume) checkStored(name, want string) {
 // daemon returns the process id of the volume's eggsfuse.
 func (v *volume) daemon() int {
 	v.t.Helper()
-	clients, _, err := v.admin.ConnectedClients(v.t.Context())
+	clients, _, err := peers.List(v.t.Context(), v.admin)
 	require.NoError(v.t, err)
 	for _, c := range clients {
 		_, ended := os.Readlink(fmt.Sprint("/proc/", c.PID, "/exe")) // it fails for a zombie too
@@ -369,7 +371,7 @@ func (h *host) testWrongKeys(t *testing.T) {
 func (h *host) testRotation(t *testing.T) {
 	v := h.dynamic(t, "rotation")
 	rotate := func(finish bool) {
-		_, err := h.admin.RotateKey(t.Context(), finish)
+		_, err := keys.Rotate(t.Context(), h.admin, finish)
 		require.NoError(t, err)
 	}
 	startController := func() { // it looks at the keys at once, and then every minute

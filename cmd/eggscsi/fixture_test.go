@@ -21,6 +21,7 @@ import (
 	"eggsfs/cmd/eggscsi/mounts"
 	"eggsfs/cmd/eggscsi/plugin"
 	"eggsfs/cmd/eggscsi/secrets/secretstest"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/ports"
 	"eggsfs/internal/testing/programs"
@@ -197,7 +198,7 @@ func (h *host) checkNoVolumes(t *testing.T) {
 	require.NoError(t, err)
 	snapshots, err := h.admin.NamedSnapshots(ctx)
 	require.NoError(t, err)
-	keys, err := h.admin.Keys(ctx)
+	keys, err := keys.List(ctx, h.admin)
 	require.NoError(t, err)
 	for _, k := range keys {
 		if k.Revoked == 0 && k.Volume != 0 {

@@ -18,6 +18,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/authz"
 	"eggsfs/internal/testing/needs"
@@ -270,7 +271,7 @@ func workWithRoles(t *testing.T, n *Node) {
 // revokeInUse revokes the key ci, with which r is connected.
 func revokeInUse(t *testing.T, n *Node, r *client.Client, file string) {
 	const says = "the key ci was revoked"
-	require.NoError(t, n.client.RevokeKey(t.Context(), "ci"))
+	require.NoError(t, keys.Revoke(t.Context(), n.client, "ci"))
 	var err error
 	wait.Until(t, "the revoked key is refused", func() bool {
 		_, err = r.Stat(t.Context(), eggs.Root)
@@ -283,7 +284,7 @@ func revokeInUse(t *testing.T, n *Node, r *client.Client, file string) {
 	if !errors.Is(err, eggs.Permission) || !strings.Contains(err.Error(), says) {
 		t.Errorf("a new connection: %v", err)
 	}
-	if err := n.client.RevokeKey(t.Context(), "ci"); !errors.Is(err, eggs.NotExist) {
+	if err := keys.Revoke(t.Context(), n.client, "ci"); !errors.Is(err, eggs.NotExist) {
 		t.Errorf("it is revoked again: %v", err)
 	}
 	if _, next := keyFor(t, n, auth.Reader, "ci"); os.Rename(next, file) != nil {

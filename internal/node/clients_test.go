@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	connected "eggsfs/internal/client/peers"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -20,20 +21,20 @@ func checkClientList(t *testing.T, n *Node) {
 	mount, err := client.Open(t.Context(), client.Config{Addrs: []string{n.Addr()}, KeyFile: file, MountPoint: "/mnt"})
 	require.NoError(t, err)
 	defer mount.Close()
-	if _, _, err := mount.ConnectedClients(t.Context()); !errors.Is(err, eggs.Permission) {
+	if _, _, err := connected.List(t.Context(), mount); !errors.Is(err, eggs.Permission) {
 		t.Errorf("a client key lists the clients: %v", err)
 	}
 	_, err = mount.Stat(t.Context(), eggs.Root)
 	require.NoError(t, err)
 	operator := open(t, n, n.dir.Identity().KeyFile)
-	listed := func() (all []client.ConnectedClient) {
+	listed := func() (all []connected.ConnectedClient) {
 		wait.NoError(t, "the node lists its clients", func() error { // it is left out if it takes seconds
-			found, unanswered, err := operator.ConnectedClients(t.Context())
+			found, unanswered, err := connected.List(t.Context(), operator)
 			require.NoError(t, err)
 			all = found
 			return unanswered[n.id]
 		})
-		return slices.DeleteFunc(all, func(c client.ConnectedClient) bool { return c.KeyName != "listed" })
+		return slices.DeleteFunc(all, func(c connected.ConnectedClient) bool { return c.KeyName != "listed" })
 	}
 	all := listed()
 	if len(all) != 1 {
@@ -54,13 +55,13 @@ func checkClientList(t *testing.T, n *Node) {
 
 // checkLoad: the report of a busy client reaches the cluster key, and no other.
 func checkLoad(t *testing.T, n *Node, operator, busy *client.Client) {
-	if _, err := busy.ListLoad(t.Context()); !errors.Is(err, eggs.Permission) {
+	if _, err := connected.ListLoad(t.Context(), busy); !errors.Is(err, eggs.Permission) {
 		t.Errorf("a client key lists the load: %v", err)
 	}
 	wait.Until(t, "the node has a report, and has counted the requests", func() bool {
 		_, err := busy.Stat(t.Context(), eggs.Root)
 		require.NoError(t, err)
-		listed, err := operator.ListLoad(t.Context())
+		listed, err := connected.ListLoad(t.Context(), operator)
 		require.NoError(t, err)
 		var requests, ops uint64
 		for _, conn := range listed.ByNode[n.id].GetConnections() {

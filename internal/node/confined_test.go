@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -81,7 +82,7 @@ func checkListKeys(x, other *tenant) {
 // checkRotation: a key that is renewed stays confined, and cannot have the key of another volume renewed.
 func checkRotation(x, other *tenant) {
 	operator := open(x.T, x.n, x.n.dir.Identity().KeyFile)
-	rotated, err := operator.RotateKey(x.Context(), false)
+	rotated, err := keys.Rotate(x.Context(), operator, false)
 	require.NoError(x, err)
 	renew := func(of *tenant) (*wire.RenewKeyReply, error) {
 		return call(x, wire.MethodRenewKey,
@@ -94,7 +95,7 @@ func checkRotation(x, other *tenant) {
 	require.NoError(x, err)
 	x.key, err = x.key.Renewed(reply.Certificate, reply.Authority)
 	require.NoError(x, err)
-	_, err = operator.RotateKey(x.Context(), true)
+	_, err = keys.Rotate(x.Context(), operator, true)
 	require.NoError(x, err)
 
 	x.conn = dialWith(x.T, x.n, x.key, wire.NewHello(0, 0, "test"))
@@ -102,7 +103,7 @@ func checkRotation(x, other *tenant) {
 		x.Error("the renewed key does not see exactly its volume")
 	}
 	x.must(x.create("renewed").Verbs...)
-	keys, err := operator.Keys(x.Context())
+	keys, err := keys.List(x.Context(), operator)
 	require.NoError(x, err)
 	for _, k := range keys {
 		if (k.State == client.KeyValid) != (k.Name == x.key.Holder().Name) {

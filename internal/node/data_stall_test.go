@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/datadir"
@@ -70,7 +71,7 @@ func TestStalledDataDirectory(t *testing.T) {
 	<-updating
 	n.replicas.host.BeforeSync(func() { <-stall })
 
-	wait.NoError(t, "the key is revoked", func() error { return other.client.RevokeKey(t.Context(), "ci") })
+	wait.NoError(t, "the key is revoked", func() error { return keys.Revoke(t.Context(), other.client, "ci") })
 	wait.Until(t, "its routes name other leaders", func() bool { return !leads() })
 	wait.Until(t, "it refuses the key", func() bool { return errors.Is(connect(), eggs.Permission) })
 	wait.Until(t, "it has the facts", func() bool { return n.router.Facts().Version >= other.router.Facts().Version })

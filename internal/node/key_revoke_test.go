@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -96,7 +97,7 @@ func revokeUnderLoad(t *testing.T, c *whole.Cluster, dir string) {
 			time.Sleep(loadPause)
 		}
 	})
-	require.NoError(t, operator.RevokeKey(t.Context(), "ci"))
+	require.NoError(t, keys.Revoke(t.Context(), operator, "ci"))
 	refused := func(err error) bool {
 		return errors.Is(err, eggs.Permission) && strings.Contains(err.Error(), "the key ci was revoked")
 	}

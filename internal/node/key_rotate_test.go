@@ -16,6 +16,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/internal/testing/whole"
@@ -33,10 +34,10 @@ func copyFile(t *testing.T, from, to string) {
 
 // rotateKey is RotateKey once all nodes respond. RotateKey waits 10 s for them. On a busy machine a restart or a stall
 // takes longer, and the operator runs it again. An earlier failure is returned.
-func rotateKey(ctx context.Context, c *client.Client, finish bool) (client.KeyRotation, error) {
+func rotateKey(ctx context.Context, c *client.Client, finish bool) (keys.Rotation, error) {
 	for deadline := time.Now().Add(wait.Limit); ; {
 		began := time.Now()
-		r, err := c.RotateKey(ctx, finish)
+		r, err := keys.Rotate(ctx, c, finish)
 		if !errors.Is(err, eggs.Unavailable) || time.Since(began) < 10*time.Second || time.Now().After(deadline) {
 			return r, err
 		}
@@ -166,7 +167,7 @@ func awaitKeyStates(t *testing.T, c *client.Client, web, idle client.KeyState) {
 	t.Helper()
 	want := map[string]client.KeyState{"web": web, "idle": idle}
 	wait.NoError(t, fmt.Sprint("the keys are ", want), func() error {
-		keys, err := c.Keys(t.Context())
+		keys, err := keys.List(t.Context(), c)
 		got := map[string]client.KeyState{}
 		for _, k := range keys {
 			if _, asked := want[k.Name]; asked {

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/display"
 	"eggsfs/internal/metrics"
 	"eggsfs/wire"
@@ -53,7 +53,7 @@ func abridgeMirrors(s *wire.MirrorSummary) *wire.MirrorSummary {
 func summarizeMirrors(s *wire.MirrorSummary, all []*wire.Mirror) {
 	for _, m := range all {
 		x := &wire.MirrorStatus{
-			Volume: m.Volume, LagNs: int64(client.MirrorLag(m, eggs.Time(s.Time))), MaxLagNs: m.MaxLagNs,
+			Volume: m.Volume, LagNs: int64(mirrors.Lag(m, eggs.Time(s.Time))), MaxLagNs: m.MaxLagNs,
 			InRound: m.Round != "", Failed: uint32(len(m.Failed)), Error: mirrorError(m),
 		}
 		if health.IsLagging(x) {

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/require"
@@ -56,10 +57,10 @@ func TestMirrorSummaryIsBounded(t *testing.T) {
 }
 
 // follow creates a volume with a mirror that nobody runs.
-func (x *snapshotNode) follow(name string) (eggs.InodeID, *client.MirrorWriter) {
+func (x *snapshotNode) follow(name string) (eggs.InodeID, *mirrors.Writer) {
 	v, err := x.n.client.MakeVolume(x.Context(), eggs.Root, name, client.CreateOptions{Mode: 0o777}, nil)
 	require.NoError(x, err)
-	w, err := x.n.client.Follow(x.Context(), &wire.Mirror{Volume: uint64(v.ID), MaxLagNs: int64(time.Hour)})
+	w, err := mirrors.Follow(x.Context(), x.n.client, &wire.Mirror{Volume: uint64(v.ID), MaxLagNs: int64(time.Hour)})
 	require.NoError(x, err)
 	return v.ID, w
 }

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/erasure"
@@ -60,7 +61,7 @@ func newTenant(t *testing.T, n *Node, name string, limits *wire.Policies) *tenan
 	dir, err := n.client.Mkdir(t.Context(), root.ID, "d", client.CreateOptions{Mode: 0o755})
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "key")
-	_, err = n.client.MakeVolumeKey(t.Context(), root.ID, "client", name, file)
+	_, err = keys.MakeForVolume(t.Context(), n.client, root.ID, "client", name, file)
 	require.NoError(t, err)
 	x := &tenant{T: t, n: n, root: root.ID, dir: dir.ID}
 	x.key, err = auth.LoadKey(file)

@@ -14,6 +14,8 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/maintenance/history"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/memcluster"
@@ -132,7 +134,7 @@ func TestReplica(t *testing.T) { inBubble(t, testReplica) }
 func testReplica(t *testing.T, f *fixture) {
 	ctx := t.Context()
 	f.populated("a")
-	writer, err := f.admin.Follow(ctx, &wire.Mirror{Volume: uint64(f.stat("a").ID)})
+	writer, err := mirrors.Follow(ctx, f.admin, &wire.Mirror{Volume: uint64(f.stat("a").ID)})
 	require.NoError(t, err)
 	refused(t, f.deleteVolume(ctx, "a"), codes.FailedPrecondition, "eggs mirror promote")
 	require.NoError(t, f.expandTo(ctx, "a", 2<<20))
@@ -341,7 +343,7 @@ func TestKeyNewerThanBackup(t *testing.T) {
 	}
 	f.checkOnly(0, "a")
 
-	require.NoError(t, f.admin.RevokeKey(ctx, "a"))
+	require.NoError(t, keys.Revoke(ctx, f.admin, "a"))
 	f.api.SetKey("a", unlisted)
 	require.NoError(t, f.RenewKeys(ctx))
 	if f.api.Key("a") != unlisted {

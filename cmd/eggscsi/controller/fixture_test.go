@@ -20,6 +20,7 @@ import (
 	"eggsfs/cmd/eggscsi/secrets"
 	"eggsfs/cmd/eggscsi/secrets/secretstest"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/bubble"
@@ -178,7 +179,7 @@ func (f *fixture) checkOnly(snapshots int, ids ...string) {
 	ctx := f.t.Context()
 	volumes, err := f.admin.Volumes(ctx)
 	require.NoError(f.t, err)
-	keys, err := f.admin.Keys(ctx)
+	keys, err := keys.List(ctx, f.admin)
 	require.NoError(f.t, err)
 	keys = slices.DeleteFunc(keys, func(k client.KeyInfo) bool { return k.Revoked != 0 })
 	entries, err := f.files.ReadDir(".")

@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggscsi/secrets"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/auth"
 )
@@ -23,49 +24,49 @@ func (c *Controller) provideKey(ctx context.Context, id string, root eggs.InodeI
 	} else if err != nil {
 		return err
 	}
-	keys, err := c.client.Keys(ctx)
+	listed, err := keys.List(ctx, c.client)
 	if err != nil {
 		return err
 	}
-	if k := keyIn(secret, keys); k != nil && k.Volume == root && k.Revoked == 0 && k.State != client.KeyExpired {
+	if k := keyIn(secret, listed); k != nil && k.Volume == root && k.Revoked == 0 && k.State != client.KeyExpired {
 		return nil
 	}
 	foreign := func(k client.KeyInfo) bool { return k.Name == id && k.Revoked == 0 && k.Volume != root }
-	if slices.ContainsFunc(keys, foreign) {
+	if slices.ContainsFunc(listed, foreign) {
 		return status.Errorf(codes.AlreadyExists, "the key %s exists, and is not confined to this volume", id)
 	}
 	if err := c.revokeKeys(ctx, func(k client.KeyInfo) bool { return k.Name == id && k.Volume == root }); err != nil {
 		return err
 	}
-	if secret.Key, err = c.client.IssueVolumeKey(ctx, root, auth.Client.String(), id); err != nil {
+	if secret.Key, err = keys.IssueForVolume(ctx, c.client, root, auth.Client.String(), id); err != nil {
 		return err
 	}
 	return c.Secrets.Put(ctx, secret)
 }
 
 // keyIn returns the entry of the cluster's list for the key in a Secret, or nil.
-func keyIn(secret secrets.Secret, keys []client.KeyInfo) *client.KeyInfo {
+func keyIn(secret secrets.Secret, listed []client.KeyInfo) *client.KeyInfo {
 	key, err := auth.ParseKey(secret.Key)
 	if err != nil {
 		return nil
 	}
 	id := key.Holder().Key.String()
-	if i := slices.IndexFunc(keys, func(k client.KeyInfo) bool { return k.ID == id }); i >= 0 {
-		return &keys[i]
+	if i := slices.IndexFunc(listed, func(k client.KeyInfo) bool { return k.ID == id }); i >= 0 {
+		return &listed[i]
 	}
 	return nil
 }
 
 func (c *Controller) revokeKeys(ctx context.Context, matches func(client.KeyInfo) bool) error {
-	keys, err := c.client.Keys(ctx)
+	listed, err := keys.List(ctx, c.client)
 	if err != nil {
 		return err
 	}
-	for _, k := range keys {
+	for _, k := range listed {
 		if k.Revoked != 0 || !matches(k) {
 			continue
 		}
-		if err := errkind.IgnoreNotExist(c.client.RevokeKey(ctx, k.ID)); err != nil {
+		if err := errkind.IgnoreNotExist(keys.Revoke(ctx, c.client, k.ID)); err != nil {
 			return err
 		}
 	}
@@ -80,7 +81,7 @@ func (c *Controller) RenewKeys(ctx context.Context) error {
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	keys, err := c.client.Keys(ctx)
+	listed, err := keys.List(ctx, c.client)
 	if err != nil {
 		return err
 	}
@@ -88,9 +89,9 @@ func (c *Controller) RenewKeys(ctx context.Context) error {
 	var refused []string
 	for _, secret := range all {
 		var err error
-		switch k := keyIn(secret, keys); {
+		switch k := keyIn(secret, listed); {
 		case len(secret.Key) == 0, k != nil && k.State == client.KeyExpired,
-			k == nil && isNewerThanBackup(secret, keys):
+			k == nil && isNewerThanBackup(secret, listed):
 			err = c.replaceKey(ctx, secret)
 		case k != nil && k.Revoked == 0:
 			err = c.renewKey(ctx, secret)
@@ -108,14 +109,14 @@ func (c *Controller) RenewKeys(ctx context.Context) error {
 
 // isNewerThanBackup reports whether the cluster, which does not list the key of a Secret, has its predecessor instead.
 // Without one, the key may be a revoked one that a full list has dropped.
-func isNewerThanBackup(secret secrets.Secret, keys []client.KeyInfo) bool {
+func isNewerThanBackup(secret secrets.Secret, listed []client.KeyInfo) bool {
 	_, err := auth.ParseKey(secret.Key)
 	isPredecessor := func(k client.KeyInfo) bool { return k.Name == secret.Name && k.Revoked == 0 }
-	return err == nil && slices.ContainsFunc(keys, isPredecessor)
+	return err == nil && slices.ContainsFunc(listed, isPredecessor)
 }
 
 func (c *Controller) renewKey(ctx context.Context, secret secrets.Secret) (err error) {
-	if secret.Key, err = c.client.RenewKey(ctx, secret.Key); secret.Key == nil {
+	if secret.Key, err = keys.Renew(ctx, c.client, secret.Key); secret.Key == nil {
 		return err
 	}
 	if err := c.Secrets.Put(ctx, secret); err != nil {

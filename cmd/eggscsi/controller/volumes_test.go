@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"eggsfs/client"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
@@ -90,7 +91,7 @@ func TestOthersObjects(t *testing.T) {
 		require.NoError(t, f.deleteVolume(ctx, id))
 	}
 	require.NoError(t, f.admin.RemoveVolume(ctx, f.records.dir, "dir"))
-	require.NoError(t, f.admin.RevokeKey(ctx, "key"))
+	require.NoError(t, keys.Revoke(ctx, f.admin, "key"))
 	if entries, _ := f.files.ReadDir("."); f.api.Key("secret") != "text" || len(entries) != 0 {
 		t.Errorf("the Secrets are %q, and the directory has %v", f.api.Names(), entries)
 	}
@@ -152,7 +153,7 @@ func TestRevokedKeyStaysRevoked(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
 	require.NoError(t, f.createVolume(ctx, claim("a", 1, "")))
 	key := f.api.Key("a")
-	require.NoError(t, f.admin.RevokeKey(ctx, "a"))
+	require.NoError(t, keys.Revoke(ctx, f.admin, "a"))
 	var log strings.Builder
 	f.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	require.NoError(t, f.RenewKeys(ctx))

@@ -10,6 +10,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -24,7 +25,7 @@ func TestReplica(t *testing.T) {
 	_, err := u.PutObject(u.ctx, putting(*key, "text"))
 	u.must(err)
 	complete := u.small("parts", "one")
-	_, err = w.operator().Follow(u.ctx, &wire.Mirror{Volume: uint64(volume)})
+	_, err = mirrors.Follow(u.ctx, w.operator(), &wire.Mirror{Volume: uint64(volume)})
 	u.must(err)
 
 	denied := func(_ any, err error) {

@@ -90,7 +90,7 @@ func (c *cluster) Stream(ctx context.Context, id eggs.NodeID, _ wire.Method, m w
 
 func (c *cluster) take() (*Cut, error) {
 	facts := &wire.Facts{Groups: []*wire.PutReplicas{{Group: 0, Voters: []uint64{1, 2, 3}}}}
-	return Take(c.ctx, c, facts)
+	return take(c.ctx, c, facts)
 }
 
 // TestBusyCluster: a cut is taken although pinning needs several seconds and flushing a minute, and is never accepted

@@ -1,5 +1,5 @@
-// Package cut pins a consistent state of all groups on the nodes, and tracks where it can be read. It is the mechanism
-// of client.Snapshot, and does not know what the state means.
+// Package cut pins a consistent state of all groups on the nodes, and tracks where it can be read. It also reads the
+// present state of whole groups, for checks. It does not know what the state means.
 //
 // # Consistency
 //

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/rpc"
@@ -48,9 +49,19 @@ type taker struct {
 	paused    time.Duration // by all attempts
 }
 
-// Take pins a cut that has every change that was acknowledged before the call. facts name the voters of each group. ctx
-// is for this call only.
-func Take(ctx context.Context, nodes Nodes, facts *wire.Facts) (*Cut, error) {
+// Take pins a cut that has every change that was acknowledged before the call. The coordinator pauses new transactions
+// for a moment, in which the replicas pin a view of their groups. In a busy cluster that may take some seconds. The
+// replicas keep the state until Close, for at most 48 hours. ctx is for this call only.
+func Take(ctx context.Context, c *client.Client) (taken *Cut, err error) {
+	facts, err := c.Facts(ctx)
+	if err == nil {
+		taken, err = take(ctx, c.Connection().RPC, facts)
+	}
+	return taken, rpc.Fail("Snapshot", 0, "", err)
+}
+
+// take is Take from some nodes. facts name the voters of each group.
+func take(ctx context.Context, nodes Nodes, facts *wire.Facts) (*Cut, error) {
 	t := &taker{nodes: nodes, facts: facts, unflushed: allGroups(), limit: firstPause}
 	var why error
 	for try := 0; try < tries && t.paused < allPauses; try++ {

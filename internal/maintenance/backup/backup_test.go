@@ -16,6 +16,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/cut"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/maintenance/fsck"
 	"eggsfs/internal/node"
@@ -175,7 +177,7 @@ func TestSurvivor(t *testing.T) {
 	c, stop = open(t, data)
 	defer stop()
 	get(t, c, "/dir/large")
-	if keys, err := c.Keys(t.Context()); err != nil || len(keys) != 1 || keys[0].Revoked == 0 {
+	if keys, err := keys.List(t.Context(), c); err != nil || len(keys) != 1 || keys[0].Revoked == 0 {
 		t.Errorf("keys after a restore without the cluster key: %+v, %v", keys, err)
 	}
 	wait.Until(t, "an automatic backup", func() bool {
@@ -244,7 +246,7 @@ func checkWriteBehind(t *testing.T) {
 		if i%20 != 19 {
 			continue
 		}
-		s, err := c.Snapshot(t.Context())
+		s, err := cut.Take(t.Context(), c)
 		require.NoError(t, err)
 		found := false
 		require.NoError(t, s.Copy(t.Context(), eggs.GroupID(dir.Shard()), func(p *wire.Pairs) error {

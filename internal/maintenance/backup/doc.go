@@ -6,7 +6,7 @@
 //
 // # Consistency
 //
-// The moment is that of client.Snapshot, at which no transaction over two directories was in progress. So there is
+// The moment is that of a cut.Cut, at which no transaction over two directories was in progress. So there is
 // nothing to complete and nothing to roll back: every directory has its name and every name its file. Only the removal
 // of a hard link changes two shards without a transaction. A restore reconciles that: see salvage.ReconcileLinks.
 //

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
@@ -50,7 +51,7 @@ func TestLeasedBlocks(t *testing.T) {
 	}})
 	w.must(err)
 	w.collect()
-	if left, _, err := w.c.ListBlocks(w.ctx, eggs.DiskID(cert.Disk), 0, 0); err != nil || len(left) > 0 {
+	if left, _, err := blocks.New(w.c).ListBlocks(w.ctx, eggs.DiskID(cert.Disk), 0, 0); err != nil || len(left) > 0 {
 		t.Errorf("left on the disk: %v, %v", left, err)
 	}
 }

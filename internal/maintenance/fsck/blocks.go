@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/client/cut"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/spill"
@@ -172,7 +173,7 @@ func (k *check) stillInUse(ctx context.Context, s eggs.ShardID, absent, missing 
 		return k.temp.Err()
 	}
 	err := k.persist(ctx, cut.Transient, func() error {
-		return k.c.SurveyNow(ctx, &wire.SurveyGroup{Group: uint32(s), Parts: partBlocks}, used.Close, take)
+		return cut.SurveyNow(ctx, k.c, &wire.SurveyGroup{Group: uint32(s), Parts: partBlocks}, used.Close, take)
 	})
 	if err != nil {
 		return err
@@ -260,13 +261,13 @@ const maxErase = 2000
 func (k *check) reportLeaked(ctx context.Context, s eggs.ShardID, leaked *spill.Sorter) {
 	for r := leaked.Sorted(); r.Valid; {
 		f := k.report.fault(24, leakedBlocks, "--repair erases them")
-		var on, blocks []uint64
-		for ; r.Valid && len(blocks) < maxErase; r.Next() {
-			on, blocks = append(on, r.Record[0]), append(blocks, r.Record[1])
+		var on, ids []uint64
+		for ; r.Valid && len(ids) < maxErase; r.Next() {
+			on, ids = append(on, r.Record[0]), append(ids, r.Record[1])
 			f.add(0, "block %v on disk %v is in no file", eggs.BlockID(r.Record[1]), eggs.DiskID(r.Record[0]))
 		}
 		if k.cfg.Repair && k.temp.Err() == nil {
-			erased, err := k.c.EraseLeaked(ctx, s, on, blocks)
+			erased, err := blocks.New(k.c).EraseLeaked(ctx, s, on, ids)
 			if f.Repaired += erased; err != nil {
 				k.unchecked("not all leaked blocks could be erased: %v", err)
 			}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )
@@ -46,7 +47,7 @@ type listedBlock struct {
 
 // openDisks prepares the disks for the shards that are left.
 func (k *check) openDisks(facts *wire.Facts, routes *wire.Routes) *disks {
-	d := &disks{k: k, by: map[uint64]*disk{}, list: k.c.ListBlocks, listers: maxListers}
+	d := &disks{k: k, by: map[uint64]*disk{}, list: blocks.New(k.c).ListBlocks, listers: maxListers}
 	var last eggs.BlockID
 	if k.state.Next > 0 {
 		last = eggs.MakeBlockID(eggs.ShardID(k.state.Next-1), 1<<56-1)

@@ -6,7 +6,7 @@
 //
 // # As of one moment
 //
-// All groups are read as of one moment at which no transaction over two directories was in progress (client.Snapshot).
+// All groups are read as of one moment at which no transaction over two directories was in progress (cut.Cut).
 // So one shard's statements about another are exact, whatever clients do, and no half-seen change looks like a fault.
 // The disks are listed later, when blocks have come and gone. Therefore:
 //

@@ -112,8 +112,8 @@ type check struct {
 
 	unconfirmed bool // the cluster was restored, and nobody has confirmed that
 
-	snapshot *client.Snapshot // nil while there is none
-	tree     *tree            // what was read of it; nil if some shards were read from another one
+	snapshot *cut.Cut // nil while there is none
+	tree     *tree    // what was read of it; nil if some shards were read from another one
 }
 
 // Run checks the cluster once. Faults are in the report; an error means that the check could not be finished.
@@ -151,7 +151,7 @@ func (k *check) run(ctx context.Context) (err error) {
 	if err := k.resume(); err != nil {
 		return err
 	}
-	if k.snapshot, err = k.c.Snapshot(ctx); err != nil {
+	if k.snapshot, err = cut.Take(ctx, k.c); err != nil {
 		return err
 	}
 	if err := k.withSnapshot(ctx, func() error { return k.shards(ctx) }); err != nil {
@@ -200,7 +200,7 @@ func (k *check) persist(ctx context.Context, again func(error) bool, f func() er
 func (k *check) withSnapshot(ctx context.Context, read func() error) error {
 	return k.persist(ctx, cut.Transient, func() (err error) {
 		if k.snapshot == nil {
-			if k.snapshot, err = k.c.Snapshot(ctx); err != nil {
+			if k.snapshot, err = cut.Take(ctx, k.c); err != nil {
 				return err
 			}
 		}
@@ -295,7 +295,7 @@ const ahead = 4
 
 // eachShard reads the shards from one on, some at a time, and passes them to f in order, as disks list their blocks.
 func (k *check) eachShard(
-	ctx context.Context, snapshot *client.Snapshot, from int, parts uint32, f func(eggs.ShardID, *shardSurvey) error,
+	ctx context.Context, snapshot *cut.Cut, from int, parts uint32, f func(eggs.ShardID, *shardSurvey) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var coming []chan *shardSurvey

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/cut"
 	"eggsfs/wire"
 )
 
@@ -16,13 +17,13 @@ const maxDepth = 100
 // namer finds the paths of inodes as of a snapshot.
 type namer struct {
 	c        *client.Client
-	snapshot *client.Snapshot
+	snapshot *cut.Cut
 	dirs     map[uint64]string // known paths
 }
 
 // name adds the path of the file or directory to each example, since people know paths, not ids. An example whose path
 // can't be found stays as it is.
-func (k *check) name(ctx context.Context, snapshot *client.Snapshot) error {
+func (k *check) name(ctx context.Context, snapshot *cut.Cut) error {
 	var files []uint64
 	for _, f := range k.report.Faults {
 		files = append(files, f.about...)

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/cut"
 	"eggsfs/wire"
 )
 
@@ -143,7 +144,7 @@ func (r *replicas) ask(ctx context.Context, n eggs.NodeID) error {
 			q.Groups, q.Indexes = append(q.Groups, g), append(q.Indexes, r.entry[g])
 		}
 	}
-	return r.k.c.HashGroups(ctx, n, q, func(h *wire.GroupHash) {
+	return cut.HashGroups(ctx, r.k.c, n, q, func(h *wire.GroupHash) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.sums[h.Group] = append(r.sums[h.Group], sum{h, n})

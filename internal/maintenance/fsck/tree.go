@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/cut"
 	"eggsfs/internal/spill"
@@ -234,7 +233,7 @@ func findUnreachable(temp *spill.Dir, ways, bad *spill.Sorter) {
 }
 
 // readTree completes t, which has the shards below from as of the snapshot.
-func (k *check) readTree(ctx context.Context, snapshot *client.Snapshot, t *tree, from int) error {
+func (k *check) readTree(ctx context.Context, snapshot *cut.Cut, t *tree, from int) error {
 	err := snapshot.Retry(ctx, eggs.CDCGroup, func() error {
 		part := newTree(k.temp)
 		defer part.close()
@@ -283,7 +282,7 @@ func (k *check) checkTree(ctx context.Context) error {
 	}
 	var again *tree
 	err = k.persist(ctx, cut.Transient, func() error {
-		snapshot, err := k.c.Snapshot(ctx)
+		snapshot, err := cut.Take(ctx, k.c)
 		if err != nil {
 			return err
 		}

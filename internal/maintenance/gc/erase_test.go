@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -20,7 +20,7 @@ import (
 
 // slowErases takes a second for each erase, and counts those that a disk gets at the same instant.
 type slowErases struct {
-	client.Operator
+	blocks.Operator
 	silent uint64 // a disk that does not answer, or 0
 
 	mu     sync.Mutex
@@ -62,7 +62,7 @@ func withDeletedFiles(t *testing.T, f func(*testing.T, *memcluster.World, *slowE
 			size = 32 << 10
 		}
 		time.Sleep(time.Second)
-		f(t, w, &slowErases{Operator: c, groups: map[uint64]map[time.Time]int{}})
+		f(t, w, &slowErases{Operator: blocks.New(c), groups: map[uint64]map[time.Time]int{}})
 	})
 }
 

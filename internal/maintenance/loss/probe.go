@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
@@ -72,7 +73,7 @@ func (k *Checker) probeBlock(ctx context.Context, s *client.BlockSpan, b *wire.C
 	if !onLiveNode(k.c.Routes(), b.Disk) {
 		return safety.Down, nil
 	}
-	err := k.c.ProbeBlock(ctx, b)
+	err := blocks.New(k.c).ProbeBlock(ctx, b)
 	switch kind := eggs.KindOf(err); {
 	case err == nil:
 		return safety.Good, nil

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/peers"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
@@ -23,7 +23,7 @@ func (v *View) checkPrograms(ctx context.Context, r *StopReport) {
 	if !slices.ContainsFunc(v.status.Nodes, func(n *wire.NodeStatus) bool { return n.Protocol == 0 }) {
 		return
 	}
-	all, unanswered, err := v.client.ConnectedClients(ctx)
+	all, unanswered, err := peers.List(ctx, v.client)
 	for id, failure := range unanswered {
 		if v.responding[uint64(id)] != nil { // a node that is down has no clients
 			err = cmp.Or(err, failure)
@@ -34,7 +34,7 @@ func (v *View) checkPrograms(ctx context.Context, r *StopReport) {
 }
 
 // judgePrograms checks a list of the connected clients. err says why it is incomplete.
-func judgePrograms(all []client.ConnectedClient, err error) (verdict Verdict, detail string) {
+func judgePrograms(all []peers.ConnectedClient, err error) (verdict Verdict, detail string) {
 	var old []string
 	for _, c := range all {
 		if c.Protocol < wire.MinVersion {
@@ -58,7 +58,7 @@ func judgePrograms(all []client.ConnectedClient, err error) (verdict Verdict, de
 }
 
 // programName says where a program runs. Most texts come from the client, so they are quoted.
-func programName(c client.ConnectedClient) string {
+func programName(c peers.ConnectedClient) string {
 	name := fmt.Sprintf("%s of %s on %s", display.Quote(cmp.Or(c.Program, "a program")), wire.ReleaseOf(c.Protocol),
 		display.Quote(cmp.Or(c.Host, c.Address)))
 	if c.PID != 0 {

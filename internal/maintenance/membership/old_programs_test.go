@@ -6,28 +6,28 @@ import (
 	"strings"
 	"testing"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/peers"
 	"eggsfs/wire"
 )
 
 // TestOldProgramsPreventStop: a mount that an upgraded node turns away loses its open files.
 func TestOldProgramsPreventStop(t *testing.T) {
-	current := client.ConnectedClient{Protocol: wire.MinVersion, Program: "eggss3"}
-	mount := client.ConnectedClient{Protocol: 30, Program: "eggsfuse", Host: "gpu7", PID: 12, MountPoint: "/mnt/\x1b"}
+	current := peers.ConnectedClient{Protocol: wire.MinVersion, Program: "eggss3"}
+	mount := peers.ConnectedClient{Protocol: 30, Program: "eggsfuse", Host: "gpu7", PID: 12, MountPoint: "/mnt/\x1b"}
 	silent := errors.New("timed out")
 	for _, c := range []struct {
-		clients []client.ConnectedClient
+		clients []peers.ConnectedClient
 		err     error
 		want    Verdict
 		text    string
 	}{
-		{[]client.ConnectedClient{current}, nil, OK, "release 0.9"},
+		{[]peers.ConnectedClient{current}, nil, OK, "release 0.9"},
 		{nil, eggs.E("node.Authorize", eggs.Permission, ""), Unknown, "use the cluster key"},
-		{[]client.ConnectedClient{current}, silent, Unknown, "timed out"},
-		{[]client.ConnectedClient{current, mount}, silent, Refused, "eggsfuse of release 0.8 (protocol 30) on gpu7, pid 12"},
-		{[]client.ConnectedClient{{Protocol: 2, Address: "10.0.0.9"}}, nil, Refused, "release 0.0 (protocol 2) on 10.0.0.9"},
-		{slices.Repeat([]client.ConnectedClient{mount}, 25), nil, Refused, "and 5 more"},
+		{[]peers.ConnectedClient{current}, silent, Unknown, "timed out"},
+		{[]peers.ConnectedClient{current, mount}, silent, Refused, "eggsfuse of release 0.8 (protocol 30) on gpu7, pid 12"},
+		{[]peers.ConnectedClient{{Protocol: 2, Address: "10.0.0.9"}}, nil, Refused, "release 0.0 (protocol 2) on 10.0.0.9"},
+		{slices.Repeat([]peers.ConnectedClient{mount}, 25), nil, Refused, "and 5 more"},
 	} {
 		got, detail := judgePrograms(c.clients, c.err)
 		if got != c.want || !strings.Contains(detail, c.text) || strings.ContainsAny(detail, "\x1b") ||

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/display"
 )
 
@@ -28,7 +28,7 @@ func fatal(kind eggs.Kind, format string, args ...any) error {
 // IsFatal reports whether repeating a call cannot help: another process has taken over, or an operator has to decide.
 func IsFatal(err error) bool {
 	_, ok := errors.AsType[fatalError](err)
-	return ok || client.IsFenced(err)
+	return ok || mirrors.IsFenced(err)
 }
 
 // resyncAdvice ends the messages about a source that the replica has no base for.

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/wire"
@@ -66,29 +67,32 @@ type Report struct {
 
 // Follow makes a volume the read-only replica of a path in the cluster at addrs, and saves its tree in the snapshot
 // before-follow-TIME. It does not contact the source. After an error it can be repeated. Kind Exist if the volume
-// already follows a source. It fails with a client.UnflushedError rather than lose pending changes of write-behind.
+// already follows a source. It fails with a mirrors.UnflushedError rather than lose pending changes of write-behind.
 func Follow(ctx context.Context, replica *client.Client, volume eggs.InodeID, addrs []string, path string,
 	maxLag time.Duration,
 ) error {
 	m := &wire.Mirror{Volume: uint64(volume), SourceAddresses: addrs, SourcePath: path, MaxLagNs: int64(maxLag)}
-	return fail("Follow", follow(ctx, replica, m, replica.Follow))
+	start := func(ctx context.Context, m *wire.Mirror) (*mirrors.Writer, error) {
+		return mirrors.Follow(ctx, replica, m)
+	}
+	return fail("Follow", follow(ctx, replica, m, start))
 }
 
 // ForceFollow is Follow, but goes on without the write-behind clients that do not respond. It returns them even with an
 // error.
 func ForceFollow(ctx context.Context, replica *client.Client, volume eggs.InodeID, addrs []string, path string,
 	maxLag time.Duration,
-) (skipped client.Unflushed, err error) {
+) (skipped mirrors.Unflushed, err error) {
 	m := &wire.Mirror{Volume: uint64(volume), SourceAddresses: addrs, SourcePath: path, MaxLagNs: int64(maxLag)}
-	err = follow(ctx, replica, m, func(ctx context.Context, m *wire.Mirror) (w *client.MirrorWriter, err error) {
-		w, skipped, err = replica.ForceFollow(ctx, m)
+	err = follow(ctx, replica, m, func(ctx context.Context, m *wire.Mirror) (w *mirrors.Writer, err error) {
+		w, skipped, err = mirrors.ForceFollow(ctx, replica, m)
 		return w, err
 	})
 	return skipped, fail("Follow", err)
 }
 
 func follow(ctx context.Context, c *client.Client, m *wire.Mirror,
-	start func(context.Context, *wire.Mirror) (*client.MirrorWriter, error),
+	start func(context.Context, *wire.Mirror) (*mirrors.Writer, error),
 ) error {
 	switch {
 	case len(m.SourceAddresses) == 0 || !strings.HasPrefix(m.SourcePath, "/"):
@@ -101,7 +105,7 @@ func follow(ctx context.Context, c *client.Client, m *wire.Mirror,
 	r := &replica{c: c, volume: eggs.InodeID(m.Volume)}
 	var err error
 	if r.w, err = start(ctx, m); eggs.KindOf(err) == eggs.Exist && r.isInterruptedFollow(ctx, m) {
-		r.w, err = c.TakeOverMirror(ctx, r.volume)
+		r.w, err = mirrors.TakeOver(ctx, c, r.volume)
 	}
 	if err == nil {
 		_, err = r.save(ctx, beforeFollow, 0)
@@ -142,7 +146,7 @@ func Start(ctx context.Context, cfg Config) (*Mirror, error) {
 	}
 	record, err := cfg.Replica.Mirror(ctx, cfg.Volume)
 	if err == nil && record.State != wire.Mirror_PROMOTING { // taking over would fence the promotion
-		if m.replica.w, err = cfg.Replica.TakeOverMirror(ctx, cfg.Volume); err == nil {
+		if m.replica.w, err = mirrors.TakeOver(ctx, cfg.Replica, cfg.Volume); err == nil {
 			record = m.replica.w.Record()
 		}
 	}
@@ -182,7 +186,7 @@ func (m *Mirror) Round(ctx context.Context) (Report, error) {
 // recordError stores why an attempt has stopped, if it can, and returns the error to report. A process that has
 // taken over removes this one's snapshots, so the fence may be the real cause.
 func (m *Mirror) recordError(ctx context.Context, cause error) error {
-	if ctx.Err() != nil || client.IsFenced(cause) {
+	if ctx.Err() != nil || mirrors.IsFenced(cause) {
 		return cause
 	}
 	text := display.ErrorText(cause)
@@ -193,7 +197,7 @@ func (m *Mirror) recordError(ctx context.Context, cause error) error {
 	record := func(r *wire.Mirror) {
 		r.Error, r.LackedSpace = text, errors.Is(cause, eggs.NoSpace) || errors.Is(cause, eggs.Quota)
 	}
-	if err := m.replica.w.Update(ctx, record); client.IsFenced(err) {
+	if err := m.replica.w.Update(ctx, record); mirrors.IsFenced(err) {
 		return err
 	} else if err != nil {
 		m.log.Debug("cannot record why the round has stopped", "error", display.ErrorText(err))

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
@@ -143,7 +144,7 @@ func TestFencedWriter(t *testing.T) {
 		}
 		expectFenced := func(err error, want []string) {
 			b.Helper()
-			if !client.IsFenced(err) || !IsFatal(err) {
+			if !mirrors.IsFenced(err) || !IsFatal(err) {
 				b.Fatalf("a fenced round: %v", err)
 			}
 			b.expect("after a fenced round", state(), want...)

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
 )
@@ -44,13 +45,13 @@ func promote(ctx context.Context, c *client.Client, volume eggs.InodeID, force b
 	r := &replica{c: c, volume: volume}
 	m, err := c.Mirror(ctx, volume)
 	if err == nil && m.State == wire.Mirror_STARTING { // no round has run, and a stalled mount must not prevent it
-		return PromoteReport{}, c.CancelFollow(ctx, volume)
+		return PromoteReport{}, mirrors.CancelFollow(ctx, c, volume)
 	}
 	if err == nil && !force { // a refusal should not stop the round that would lift it
 		err = r.checkPromotable(ctx, m)
 	}
 	if err == nil {
-		r.w, err = c.TakeOverMirror(ctx, volume)
+		r.w, err = mirrors.TakeOver(ctx, c, volume)
 	}
 	if err != nil {
 		return PromoteReport{}, err

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/maintenance/treesync"
@@ -19,7 +20,7 @@ import (
 type replica struct {
 	c      *client.Client
 	volume eggs.InodeID
-	w      *client.MirrorWriter
+	w      *mirrors.Writer
 }
 
 func (r *replica) location() location { return location{r.c.Routes().GetCluster(), r.volume} }

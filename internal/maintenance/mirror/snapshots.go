@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
@@ -118,7 +119,7 @@ func (r *round) prune(ctx context.Context) {
 	}
 	removed := func(ctx context.Context, c *client.Client, s client.NamedSnapshot) bool {
 		err := remove(ctx, c, s)
-		if eggs.KindOf(err) == eggs.Permission && !client.IsFenced(err) {
+		if eggs.KindOf(err) == eggs.Permission && !mirrors.IsFenced(err) {
 			r.leftovers = append(r.leftovers, s.Name)
 			return true
 		}

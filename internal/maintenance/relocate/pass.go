@@ -10,6 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
+	"eggsfs/internal/client/cut"
 	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"
@@ -87,7 +89,7 @@ func (p *pass) run(ctx context.Context) error {
 func (p *pass) survey(ctx context.Context) error {
 	restart := func() { p.wanted.Close(); p.spans.Close() }
 	q := &wire.SurveyGroup{Group: uint32(p.shard), Parts: surveyBlocks}
-	return p.cfg.Client.SurveyNow(ctx, q, restart, func(w *wire.Survey) error {
+	return cut.SurveyNow(ctx, p.cfg.Client, q, restart, func(w *wire.Survey) error {
 		if len(w.Faults) > 0 { // a block that seems to be in no span may be in an unreadable one
 			return eggs.E("relocate.Survey", eggs.Corrupt, fmt.Sprintf("shard %d: %s", p.shard, w.Faults[0].Text))
 		}
@@ -127,7 +129,7 @@ func (p *pass) listDisk(ctx context.Context, disk uint64) error {
 		after = eggs.MakeBlockID(p.shard-1, 1<<56-1)
 	}
 	for limit := firstPage; ; limit = 0 {
-		page, end, err := p.cfg.Client.ListBlocks(ctx, eggs.DiskID(disk), after, limit)
+		page, end, err := blocks.New(p.cfg.Client).ListBlocks(ctx, eggs.DiskID(disk), after, limit)
 		if err != nil {
 			return err
 		}
@@ -179,12 +181,12 @@ func (p *pass) readLabels(ctx context.Context, unused *spill.Sorter) {
 	group.SetLimit(parallelDisks)
 	for r := unused.Sorted(); r.Valid && ctx.Err() == nil; {
 		disk := r.Record[0]
-		var blocks []*wire.BlockInfo
-		for ; r.At(disk) && len(blocks) < wire.MaxLabeled; r.Next() {
-			blocks = append(blocks, &wire.BlockInfo{Id: r.Record[1], Size: uint32(r.Record[2])})
+		var some []*wire.BlockInfo
+		for ; r.At(disk) && len(some) < wire.MaxLabeled; r.Next() {
+			some = append(some, &wire.BlockInfo{Id: r.Record[1], Size: uint32(r.Record[2])})
 		}
 		group.Go(func() error {
-			got, err := p.cfg.Client.BlockLabels(ctx, eggs.DiskID(disk), blocks)
+			got, err := blocks.New(p.cfg.Client).BlockLabels(ctx, eggs.DiskID(disk), some)
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			p.listed[disk] = p.listed[disk] && err == nil

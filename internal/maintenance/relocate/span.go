@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
@@ -226,7 +227,7 @@ func (p *pass) read(ctx context.Context, file eggs.InodeID, l erasure.Layout, c 
 }
 
 // readBlock reads and verifies one block, as a span that has no other.
-func (p *pass) readBlock(ctx context.Context, file eggs.InodeID, b *candidate) (*client.Recovered, error) {
+func (p *pass) readBlock(ctx context.Context, file eggs.InodeID, b *candidate) (*blocks.Recovered, error) {
 	cert := &wire.Certificate{Disk: b.disk, Block: b.id, Size: b.size, Crc: b.crc}
 	p.cfg.SignRead(cert)
 	block := &wire.Block{Disk: b.disk, Id: b.id, Crc: b.crc}
@@ -238,5 +239,5 @@ func (p *pass) readBlock(ctx context.Context, file eggs.InodeID, b *candidate) (
 	if err != nil {
 		return nil, err
 	}
-	return p.cfg.Client.RecoverBlocks(ctx, spans[0], []int{0})
+	return blocks.New(p.cfg.Client).RecoverBlocks(ctx, spans[0], []int{0})
 }

@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/bug"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -22,11 +23,11 @@ import (
 
 // panicking stands for a bug in the repair of one file.
 type panicking struct {
-	client.Operator
+	blocks.Operator
 	file eggs.InodeID
 }
 
-func (p panicking) RecoverBlocks(ctx context.Context, s *client.BlockSpan, at []int) (*client.Recovered, error) {
+func (p panicking) RecoverBlocks(ctx context.Context, s *client.BlockSpan, at []int) (*blocks.Recovered, error) {
 	if s.File == p.file {
 		panic("planted")
 	}
@@ -41,7 +42,7 @@ func TestPanicCostsOneFile(t *testing.T) {
 	disk := eggs.DiskID(span.Blocks[0].Disk)
 	w.SetDisk(bg, c, disk, "draining")
 	ctx := bug.NewContext(bg, bug.NewLog(io.Discard))
-	p := newCommand(panicking{c, files.ids[0]})
+	p := newCommand(panicking{blocks.New(c), files.ids[0]})
 	if _, ok := errors.AsType[*bug.Error](p.Once(ctx, nil)); !ok || p.stats().Lost > 0 {
 		t.Errorf("no failure of a bug: %+v", p.stats())
 	}
@@ -63,7 +64,7 @@ func TestPanicEndsRound(t *testing.T) {
 	disk := eggs.DiskID(spansOf(t, c, files.ids[0])[0].Blocks[0].Disk)
 	w.SetDisk(bg, c, disk, "draining")
 	ctx := bug.NewContext(bg, bug.NewLog(io.Discard))
-	p := newLocal(panicking{c, files.ids[0]}, repair.AllShards{}, repair.SchedulerConfig{
+	p := newLocal(panicking{blocks.New(c), files.ids[0]}, repair.AllShards{}, repair.SchedulerConfig{
 		Event: func(string, string) { panic("planted") }, // the end of the failed file calls it
 	})
 	caught, ok := errors.AsType[*bug.Error](p.Once(ctx, nil))

@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/diskqueue"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/wire"
 )
 
@@ -45,7 +46,7 @@ func TestFaultyWorker(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			setup := func(i int, c *nodeConfig) {
 				if i+1 == faulty {
-					c.client = stalledReads{c.client}
+					c.client = stalledReads{blocks.OperatorOf(c.client)}
 				}
 			}
 			simulate(t, setup, func(t *testing.T, s *simulation) {
@@ -73,9 +74,9 @@ func TestFaultyWorker(t *testing.T) {
 }
 
 // stalledReads makes no progress with any block.
-type stalledReads struct{ client.Operator }
+type stalledReads struct{ blocks.Operator }
 
-func (stalledReads) RecoverBlocks(ctx context.Context, _ *client.BlockSpan, _ []int) (*client.Recovered, error) {
+func (stalledReads) RecoverBlocks(ctx context.Context, _ *client.BlockSpan, _ []int) (*blocks.Recovered, error) {
 	<-ctx.Done()
 	return nil, eggs.E("test", eggs.Timeout, "")
 }

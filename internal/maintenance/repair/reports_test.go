@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/cut"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/safety"
 	"eggsfs/internal/testing/memcluster"
@@ -56,7 +57,7 @@ func TestLossIsRecorded(t *testing.T) {
 	if err := nodeScheduler(w, c).Once(bg, nil); eggs.KindOf(err) != eggs.Corrupt {
 		t.Fatalf("repair of a lost span: %v", err)
 	}
-	got, unreadable, err := c.CountSafety(bg, nil, nil)
+	got, unreadable, err := cut.CountSafety(bg, c, nil, nil)
 	require.NoError(t, err)
 	if got.Lost.GetFiles() != 1 || got.Lost.GetBytes() != 60_000 || got.Reported != 0 || got.Shards != eggs.Shards ||
 		len(unreadable) != 1 || unreadable[0] != id {

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
@@ -75,8 +76,8 @@ func (w *rewriteWalk) relabel(ctx context.Context, b *client.BlockSpan, t spanPl
 		return err
 	}
 	if !w.cfg.DryRun {
-		o := client.RewriteOptions{ReferencesEver: t.holder.proof()}
-		if err := w.c.RelabelWith(ctx, b, t.SpanTarget, o); err != nil {
+		o := blocks.RewriteOptions{ReferencesEver: t.holder.proof()}
+		if err := blocks.New(w.c).RelabelWith(ctx, b, t.SpanTarget, o); err != nil {
 			return err
 		}
 	}
@@ -169,7 +170,7 @@ func (w *rewriteWalk) upload(ctx context.Context, b *client.BlockSpan, t spanPla
 				return err
 			}
 		}
-		return w.c.RewriteWith(ctx, b, t.SpanTarget, client.RewriteOptions{
+		return blocks.New(w.c).RewriteWith(ctx, b, t.SpanTarget, blocks.RewriteOptions{
 			PerDomain: need.perDomain, Avoid: avoid, ReferencesEver: t.holder.proof(),
 			Chosen: func(disks []eggs.DiskID) { written = append(written, disks...) },
 		})

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/cut"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -202,7 +203,7 @@ func TestRewriteDamaged(t *testing.T) {
 	require.NoError(t, err)
 	setParity(t, c, eggs.Root, 2, 1)
 	for _, want := range []uint64{1, 0} {
-		count, _, err := c.CountSafety(bg, nil, nil)
+		count, _, err := cut.CountSafety(bg, c, nil, nil)
 		if require.NoError(t, err); count.GetDegraded().GetFiles() != want {
 			t.Errorf("%v; want %d degraded files", count, want)
 		}
@@ -270,7 +271,7 @@ func TestUpgradeParity(t *testing.T) {
 	setParity(t, c, dirs["archive"], 2, 1)
 	setParity(t, c, dirs["deliberate"], 4, 2)
 	provisional := func() uint64 {
-		count, _, err := c.CountSafety(bg, nil, nil)
+		count, _, err := cut.CountSafety(bg, c, nil, nil)
 		require.NoError(t, err)
 		return count.GetProvisional().GetFiles()
 	}

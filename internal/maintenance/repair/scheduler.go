@@ -171,9 +171,7 @@ func (sc *Scheduler) Run(ctx context.Context) {
 	}
 	optional(newSpreader(sc).poll)
 	optional(sc.rebalancer.poll)
-	if _, ok := sc.c.(widening); ok {
-		optional(newWidener(sc).poll)
-	}
+	optional(newWidener(sc).poll)
 	sc.runRounds(ctx)
 }
 

@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/diskqueue"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/model/placement"
@@ -88,7 +89,7 @@ type simDisk struct {
 
 // simNode is a node, and its client.
 type simNode struct {
-	client.Operator
+	blocks.Operator
 	process
 	s        *simulation
 	in, out  resource
@@ -315,9 +316,9 @@ func (n *simNode) transfer(ctx context.Context, disk uint64, write bool) error {
 }
 
 // RecoverBlocks reads the first D of the other blocks.
-func (n *simNode) RecoverBlocks(ctx context.Context, b *client.BlockSpan, want []int) (*client.Recovered, error) {
+func (n *simNode) RecoverBlocks(ctx context.Context, b *client.BlockSpan, want []int) (*blocks.Recovered, error) {
 	n.hold(1)
-	rec := &client.Recovered{Blocks: make(map[int][]byte)}
+	rec := &blocks.Recovered{Blocks: make(map[int][]byte)}
 	errs := make([]error, len(b.Blocks))
 	var wg sync.WaitGroup
 	reading := 0

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/cut"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -61,7 +62,7 @@ func (f *openFile) finish(w *memcluster.World, c *client.Client) {
 
 func safetyOf(t *testing.T, c *client.Client, gone ...eggs.DiskID) *wire.Safety {
 	t.Helper()
-	s, _, err := c.CountSafety(bg, nil, gone)
+	s, _, err := cut.CountSafety(bg, c, nil, gone)
 	require.NoError(t, err)
 	return s
 }

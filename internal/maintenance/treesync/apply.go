@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/model/fileattr"
@@ -207,7 +208,7 @@ func AffectsAll(err error) bool {
 		eggs.WrongCluster, eggs.Version:
 		return true
 	}
-	return client.IsFenced(err)
+	return mirrors.IsFenced(err)
 }
 
 // lookup returns the attributes of an entry of the destination, or nil. The name "" is the directory itself.

@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/history"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/client/past"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/mount/mountctl"
@@ -163,7 +164,7 @@ func (p *historyPage) showActor(ctx context.Context, item *history.Item) (err er
 		a.Program, a.Job = "", ""
 	}
 	if p.keys == nil && a.Key != 0 {
-		p.keys, err = p.client.ActorKeys(ctx)
+		p.keys, err = keys.Names(ctx, p.client)
 	}
 	item.KeyName = p.keys[a.Key]
 	return err

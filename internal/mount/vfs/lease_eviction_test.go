@@ -17,6 +17,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/peers"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/needs"
@@ -77,7 +78,7 @@ func (e *eviction) evict() {
 	m := e.rival
 	f, _ := m.other.Lookup(m.ctx, eggs.Root, "f") // not each case has it
 	for _, dir := range []eggs.InodeID{eggs.Root, cmp.Or(f.Anchor, eggs.Root)} {
-		_, err := m.other.Evict(m.ctx, e.victim.backend.ID(), dir)
+		_, err := peers.Evict(m.ctx, m.other, e.victim.backend.ID(), dir)
 		m.ok(err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/peers"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/pagecache"
@@ -59,7 +60,7 @@ func (m *testFS) countVersions(name string) int {
 
 func (m *testFS) evictMount() {
 	m.t.Helper()
-	_, err := m.other.Evict(m.ctx, m.backend.ID(), eggs.Root)
+	_, err := peers.Evict(m.ctx, m.other, m.backend.ID(), eggs.Root)
 	m.ok(err)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/peers"
 	"eggsfs/wire"
 )
 
@@ -53,7 +54,7 @@ func TestNewFileLeavesRemovedDirectory(t *testing.T) {
 		a.ok(b.Unlink(Caller{}, dir.ID, "other"))
 		a.writeAt(h, 0, "data")
 		a.ok(a.other.Rename(a.ctx, dir.ID, "f", eggs.Root, "g", false))
-		_, err = a.other.Evict(a.ctx, a.backend.ID(), dir.ID)
+		_, err = peers.Evict(a.ctx, a.other, a.backend.ID(), dir.ID)
 		a.ok(err)
 		a.ok(a.other.Rmdir(a.ctx, eggs.Root, "d"))
 		if err := h.Flush(Caller{}, 0); err != nil {

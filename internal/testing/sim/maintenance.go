@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/maintenance/usage"
@@ -25,7 +26,7 @@ type maintenance struct {
 	turns map[eggs.GroupID]chan struct{}
 }
 
-var _ client.Operator = (*maintenance)(nil)
+var _ blocks.Operator = (*maintenance)(nil)
 
 // maintenanceInterval is how often they look for work.
 const maintenanceInterval = 1700 * time.Millisecond
@@ -150,7 +151,7 @@ func (k *maintenance) CheckBlock(ctx context.Context, c *wire.Certificate) error
 }
 
 // RecoverBlocks checks that enough good blocks are left to compute the others. Blocks have no bytes here.
-func (k *maintenance) RecoverBlocks(ctx context.Context, b *client.BlockSpan, want []int) (*client.Recovered, error) {
+func (k *maintenance) RecoverBlocks(ctx context.Context, b *client.BlockSpan, want []int) (*blocks.Recovered, error) {
 	good := 0
 	for _, c := range b.Blocks {
 		if k.CheckBlock(ctx, c) == nil {
@@ -160,14 +161,14 @@ func (k *maintenance) RecoverBlocks(ctx context.Context, b *client.BlockSpan, wa
 	if good < int(b.Parity.D) {
 		return nil, eggs.E("sim.Recover", eggs.Unavailable, "too few blocks are in reach, or they have moved")
 	}
-	r := &client.Recovered{Blocks: map[int][]byte{}}
+	r := &blocks.Recovered{Blocks: map[int][]byte{}}
 	for _, i := range want {
 		r.Blocks[i] = nil
 	}
 	return r, nil
 }
 
-// ReplaceBlocks moves blocks of a span to other disks, through a scratch file, as client.Client does.
+// ReplaceBlocks moves blocks of a span to other disks, through a scratch file, as blocks.Client does.
 func (k *maintenance) ReplaceBlocks(
 	ctx context.Context, b *client.BlockSpan, blocks map[int][]byte, avoid []eggs.DiskID,
 ) error {
@@ -179,7 +180,14 @@ func (k *maintenance) ReplaceBlocks(
 	return r.do(ctx)
 }
 
-// Widen gives a span all the blocks that its policy wants, through a scratch file, as client.Client does.
+// ReplaceBlocksOn is that of the real client.
+func (k *maintenance) ReplaceBlocksOn(
+	ctx context.Context, b *client.BlockSpan, content map[int][]byte, disks []eggs.DiskID,
+) error {
+	return blocks.New(k.Client).ReplaceBlocksOn(ctx, b, content, disks)
+}
+
+// Widen gives a span all the blocks that its policy wants, through a scratch file, as blocks.Client does.
 func (k *maintenance) Widen(ctx context.Context, b *client.BlockSpan) error {
 	ans, err := k.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(b.File.Shard()),

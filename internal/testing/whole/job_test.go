@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/cut"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
@@ -299,7 +300,7 @@ func (j *job) unpublishedSpans(f *jobFile) []*wire.SurveySpan {
 		q.Find = append(q.Find, uint64(t.ID))
 	}
 	var spans []*wire.SurveySpan
-	j.must(j.client.SurveyNow(j.ctx, q, func() { spans = nil }, func(part *wire.Survey) error {
+	j.must(cut.SurveyNow(j.ctx, j.client, q, func() { spans = nil }, func(part *wire.Survey) error {
 		spans = append(spans, part.Spans...)
 		for i, holder := range part.Holders {
 			held[holder] = held[holder] || live[part.Sharers[i]]

@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/maintenance/treesync"
@@ -137,7 +138,7 @@ func (m *model) fillInterrupted(v clonedVolume, s snapshot) {
 }
 
 func (m *model) deleteClone(v clonedVolume) error {
-	if err := m.client.RevokeKey(m.ctx, v.name); err != nil {
+	if err := keys.Revoke(m.ctx, m.client, v.name); err != nil {
 		return err
 	}
 	if err := m.client.RemoveAll(m.ctx, v.id); err != nil {

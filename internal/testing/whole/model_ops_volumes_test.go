@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/model/auth"
 )
 
@@ -40,7 +41,7 @@ func (m *model) volumeOf(dir string) eggs.InodeID {
 func (m *model) makeVolume(name string) eggs.InodeID {
 	a, err := m.client.MakeVolume(m.ctx, eggs.Root, name, client.CreateOptions{Mode: 0o755}, nil)
 	m.must(err)
-	_, err = m.client.MakeVolumeKey(m.ctx, a.ID, auth.Client.String(), name, m.tenantKey(name))
+	_, err = keys.MakeForVolume(m.ctx, m.client, a.ID, auth.Client.String(), name, m.tenantKey(name))
 	m.must(err)
 	return a.ID
 }
@@ -52,7 +53,7 @@ func (m *model) removeVolume(name string, id eggs.InodeID) {
 	m.must(m.client.RemoveAll(m.ctx, id))
 	m.refused(m.client.Rmdir(m.ctx, eggs.Root, name), eggs.Permission)
 	m.refused(m.client.RemoveVolume(m.ctx, eggs.Root, name), eggs.Conflict)
-	m.must(m.client.RevokeKey(m.ctx, name))
+	m.must(keys.Revoke(m.ctx, m.client, name))
 	m.must(m.client.RemoveVolume(m.ctx, eggs.Root, name))
 }
 

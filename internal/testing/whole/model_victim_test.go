@@ -10,6 +10,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blocks"
+	"eggsfs/internal/client/cut"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/mirror"
 	"eggsfs/internal/maintenance/repair"
@@ -153,7 +155,7 @@ func (v *victim) lose(p string) {
 	for _, b := range spans[0].Blocks[:3] {
 		cert := auth.BlockCert{Disk: eggs.DiskID(b.Disk), Block: eggs.BlockID(b.Block), Size: b.Size, CRC: b.Crc}
 		erase := &wire.Certificate{Disk: b.Disk, Block: b.Block, Size: b.Size, Crc: b.Crc, Mac: key.Blocks().EraseMAC(cert)}
-		_, err := v.client.EraseBlock(v.ctx, erase)
+		_, err := blocks.New(v.client).EraseBlock(v.ctx, erase)
 		v.must(err)
 	}
 	v.lost = p
@@ -162,7 +164,7 @@ func (v *victim) lose(p string) {
 
 func (v *victim) awaitKnownLoss() {
 	v.await("the cluster knows of the loss", func() error {
-		counts, _, err := v.client.CountSafety(v.ctx, nil, nil)
+		counts, _, err := cut.CountSafety(v.ctx, v.client, nil, nil)
 		if err == nil && v.lost != "" && counts.GetLost().GetFiles() == 0 {
 			err = fmt.Errorf("it counts %v", counts)
 		}

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"eggsfs/client"
+	"eggsfs/internal/client/peers"
 )
 
 func TestUnrecordedReaders(t *testing.T) {
-	clients := []client.ConnectedClient{
+	clients := []peers.ConnectedClient{
 		{Host: "a", MountPoint: "/mnt"},
 		{Host: "b", MountPoint: "/back\nup", NoAtime: true},
 		{Address: "10.0.0.3", Program: "eggss3", NoAtime: true},

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/share"
 	"eggsfs/internal/testing/bubble"
@@ -37,7 +38,7 @@ type pair struct {
 	*testing.T
 	source, replica site
 	puller          *client.Client // of the source, with a confined key
-	writer          *client.MirrorWriter
+	writer          *mirrors.Writer
 	snapshots       int
 	noise           uint64
 
@@ -71,7 +72,7 @@ func onPairWith(t *testing.T, source, replica *wire.Policies, f func(*pair)) {
 		p := &pair{T: t, source: newSite(t, source), replica: newSite(t, replica)}
 		p.puller = p.source.w.ConfinedClient(p.source.root, client.Options{Network: p.source.net.Host(mirrorHost)})
 		var err error
-		p.writer, err = p.replica.c.Follow(t.Context(), &wire.Mirror{
+		p.writer, err = mirrors.Follow(t.Context(), p.replica.c, &wire.Mirror{
 			Volume: uint64(p.replica.root), SourceAddresses: []string{"127.0.0.1:1"}, SourcePath: "/", MaxLagNs: 1e12,
 		})
 		require.NoError(t, err)

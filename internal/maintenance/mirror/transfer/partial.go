@@ -99,7 +99,7 @@ func (c *Content) discard(ctx context.Context, id eggs.InodeID) {
 
 // resume begins the file with the spans of a partial one, unless that has expired or is in another shard.
 func (a *assembly) resume(ctx context.Context, partial eggs.InodeID) error {
-	src := &share.Source{ID: partial, Cookie: a.c.cfg.Replica.Cookie(partial), Holes: a.holes}
+	src := &share.Source{ID: partial, Cookie: a.c.cfg.Replica.Connection().Key.Cookie(partial), Holes: a.holes}
 	extents, err := a.w.Extents(src, []share.Range{{Size: a.file.Source.Size}})
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err

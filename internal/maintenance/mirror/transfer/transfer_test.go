@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/share"
@@ -149,7 +150,7 @@ func TestFailures(t *testing.T) {
 
 		p.put(p.source.root, "lost", p.random(500<<10), plain)
 		next = p.begin()
-		_, err := p.replica.c.TakeOverMirror(p.Context(), p.replica.root)
+		_, err := mirrors.TakeOver(p.Context(), p.replica.c, p.replica.root)
 		require.NoError(p, err)
 		expect(eggs.Permission, "[]")
 	})

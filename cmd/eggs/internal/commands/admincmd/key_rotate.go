@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
+	"eggsfs/internal/client/keys"
 )
 
 // rotation is what `eggs key rotate` prints as JSON.
@@ -37,7 +38,7 @@ rotation that was finished elsewhere, rotate starts a new rotation.
 			if err != nil {
 				return err
 			}
-			r, err := c.RotateKey(ctx, finish)
+			r, err := keys.Rotate(ctx, c, finish)
 			switch {
 			case err != nil:
 				return err

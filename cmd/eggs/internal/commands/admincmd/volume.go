@@ -13,6 +13,7 @@ import (
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/policytags"
 	"eggsfs/internal/model/retention"
@@ -118,7 +119,7 @@ and directories. STORED also counts deleted and unfinished files, and is updated
 			if err != nil {
 				return err
 			}
-			keys, err := c.Keys(ctx)
+			keys, err := keys.List(ctx, c)
 			if err != nil {
 				return err
 			}

@@ -17,6 +17,7 @@ import (
 	"eggsfs/cmd/eggs/internal/keyless"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/history"
+	"eggsfs/internal/client/keys"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/spill"
 )
@@ -108,9 +109,9 @@ func listVersions(
 	ctx context.Context, o *cli.Options, t cli.VersionTree, paths []string, who bool,
 	show func(iter.Seq[versionItem], []string) error,
 ) (failed error) {
-	var keys map[uint64]string
+	var keyNames map[uint64]string
 	if who && t.Client != nil {
-		if keys, failed = t.Client.ActorKeys(ctx); failed != nil {
+		if keyNames, failed = keys.Names(ctx, t.Client); failed != nil {
 			return failed
 		}
 	}
@@ -130,7 +131,7 @@ func listVersions(
 			item := versionItemOf(v.Path, v.Item)
 			item.Budget, item.CompleteSince = inspect.SmallestBudget(budgets), inspect.CompleteSince(budgets)
 			if who {
-				item = item.withActor(v.Item, keys)
+				item = item.withActor(v.Item, keyNames)
 			}
 			if in, ok := v.In.(*keyless.Dir); ok && v.To != 0 && !v.Erased && item.Exact == nil {
 				item.SnapshotPath = in.PathAt(v.LastInstant(), string(v.Name))

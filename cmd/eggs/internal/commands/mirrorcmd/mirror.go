@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
@@ -56,7 +57,7 @@ func mirrorError(p string, err error) error {
 	if err == nil || cli.IsUsage(err) {
 		return err
 	}
-	if u, ok := errors.AsType[*client.UnflushedError](err); ok && eggs.KindOf(err) == eggs.Busy {
+	if u, ok := errors.AsType[*mirrors.UnflushedError](err); ok && eggs.KindOf(err) == eggs.Busy {
 		return cli.Plain(fmt.Sprintf("%s is not made read-only: %v. Resume or reconnect it, and repeat "+
 			"'eggs mirror follow'. If it is dead, add --force, which gives up those changes", cli.Quoted(p), u), err)
 	}

@@ -16,6 +16,7 @@ import (
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/cmd/eggs/internal/nodeaddr"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/maintenance/mirror"
 	"eggsfs/wire"
 )
@@ -119,7 +120,7 @@ func followSource(
 			maxLag = time.Duration(old.MaxLagNs)
 		}
 	}
-	var skipped client.Unflushed
+	var skipped mirrors.Unflushed
 	if force {
 		skipped, err = mirror.ForceFollow(ctx, c, volume, s.addrs, s.path, maxLag)
 	} else {
@@ -158,7 +159,7 @@ func correctMirror(ctx context.Context, c *client.Client, m *wire.Mirror, s mirr
 		m.MaxLagNs == int64(maxLag) {
 		return nil
 	}
-	w, err := c.TakeOverMirror(ctx, eggs.InodeID(m.Volume))
+	w, err := mirrors.TakeOver(ctx, c, eggs.InodeID(m.Volume))
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
@@ -37,7 +38,7 @@ type mirrorRow struct {
 }
 
 func mirrorRowOf(m *wire.Mirror, p string) mirrorRow {
-	lag := client.MirrorLag(m, eggs.TimeOf(time.Now()))
+	lag := mirrors.Lag(m, eggs.TimeOf(time.Now()))
 	return mirrorRow{
 		PathField: cli.FieldOf(p), ID: eggs.InodeID(m.Volume).String(), Source: sourceOf(m), State: mirrorState(m),
 		Lag: lag.Round(time.Second).Seconds(), MaxLag: time.Duration(m.MaxLagNs).Seconds(),
@@ -116,7 +117,7 @@ The reasons of failures and the files that were left out are shown below the tab
 
 func listMirrors(ctx context.Context, c *client.Client) ([]mirrorRow, error) {
 	rows := []mirrorRow{}
-	mirrors, err := c.Mirrors(ctx)
+	mirrors, err := mirrors.List(ctx, c)
 	if err != nil || len(mirrors) == 0 {
 		return rows, err
 	}

@@ -15,6 +15,7 @@ import (
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/mirror"
 	"eggsfs/internal/maintenance/mirror/transfer"
@@ -43,7 +44,7 @@ type mirrorRun struct {
 	once          bool
 
 	config  mirror.Config
-	waiting *client.MirrorWriter // records why the source is unreachable, until mirror takes over
+	waiting *mirrors.Writer // records why the source is unreachable, until mirror takes over
 	mirror  *mirror.Mirror
 	meter   mirrorMeter
 }
@@ -117,7 +118,7 @@ func (r *mirrorRun) run(ctx context.Context) error {
 		case err == nil:
 			pause = firstMirrorPause
 		case ctx.Err() != nil:
-		case client.IsFenced(err):
+		case mirrors.IsFenced(err):
 			r.o.Warn("%s: %s. If 'eggs mirror list' still shows the volume, and no other 'eggs mirror run' is active, "+
 				"start this one again", cli.Quoted(r.path), wire.MirrorFenced)
 			return cli.ExitWith(ExitFenced)
@@ -206,7 +207,7 @@ func (r *mirrorRun) connectSource(ctx context.Context) error {
 		return mirrorError(r.path, cause)
 	}
 	if r.waiting == nil {
-		r.waiting, err = r.config.Replica.TakeOverMirror(ctx, r.config.Volume)
+		r.waiting, err = mirrors.TakeOver(ctx, r.config.Replica, r.config.Volume)
 	}
 	if err == nil {
 		err = r.waiting.Update(ctx, func(m *wire.Mirror) { m.Error = cause.Error() })

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/peers"
 	"eggsfs/internal/display"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -20,7 +20,7 @@ import (
 // TestClientsReport: a list that may be incomplete says which nodes are missing, and is not a success.
 func TestClientsReport(t *testing.T) {
 	r := clientsReportOf(
-		[]client.ConnectedClient{{Host: clitest.Hostile, Program: clitest.Hostile, Version: clitest.Hostile, MountPoint: clitest.Hostile}},
+		[]peers.ConnectedClient{{Host: clitest.Hostile, Program: clitest.Hostile, Version: clitest.Hostile, MountPoint: clitest.Hostile}},
 		map[eggs.NodeID]error{1: errors.New("timeout"), 2: errors.New("connection refused")}, display.Hosts{2: "db2"})
 	var err error
 	out := clitest.Capture(t, func() { err = r.print(&cli.Options{}) }, &os.Stdout)

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/cmd/eggs/internal/ranking"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/peers"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -72,7 +72,7 @@ func TestTopBy(t *testing.T) {
 
 // TestTopByWithSilentNodes: a cluster whose nodes do not answer does not look idle.
 func TestTopByWithSilentNodes(t *testing.T) {
-	listed := client.Connections{Unanswered: map[eggs.NodeID]error{1: eggs.Unavailable}}
+	listed := peers.Connections{Unanswered: map[eggs.NodeID]error{1: eggs.Unavailable}}
 	if _, err := loadSampleOf(listed); !errors.Is(err, eggs.Unavailable) {
 		t.Errorf("without an answer: %v", err)
 	}

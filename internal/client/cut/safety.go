@@ -1,4 +1,4 @@
-package client
+package cut
 
 import (
 	"context"
@@ -7,7 +7,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
@@ -22,7 +24,7 @@ const (
 // CountSafety counts the unsafe files of all shards, assuming that exactly these disks can't be read: those in down
 // temporarily, those in gone permanently. It also returns some of the files that are lost or unavailable then. It takes
 // time in proportion to the files on these disks. It leaves out the shards among without.
-func (c *Client) CountSafety(ctx context.Context, down, gone []eggs.DiskID, without ...eggs.GroupID) (
+func CountSafety(ctx context.Context, c *client.Client, down, gone []eggs.DiskID, without ...eggs.GroupID) (
 	*wire.Safety, []eggs.InodeID, error,
 ) {
 	const op = "CountSafety"
@@ -46,17 +48,19 @@ func (c *Client) CountSafety(ctx context.Context, down, gone []eggs.DiskID, with
 			continue
 		}
 		group.Go(func() error {
-			return c.countShard(ctx, shard, safety.Topology{Down: down, Gone: gone}.Query(safetyPage), add)
+			return countShard(ctx, c, shard, safety.Topology{Down: down, Gone: gone}.Query(safetyPage), add)
 		})
 	}
 	if err := group.Wait(); err != nil {
-		return nil, nil, fail(op, 0, "", err)
+		return nil, nil, rpc.Fail(op, 0, "", err)
 	}
 	slices.Sort(unreadable)
 	return sum, unreadable, nil
 }
 
-func (c *Client) countShard(ctx context.Context, shard uint32, q *wire.CountSafety, add func(*wire.SafetyPage)) error {
+func countShard(
+	ctx context.Context, c *client.Client, shard uint32, q *wire.CountSafety, add func(*wire.SafetyPage),
+) error {
 	for {
 		a, err := c.Query(ctx, &wire.ShardQuery{Shard: shard, Query: &wire.ShardQuery_CountSafety{CountSafety: q}})
 		if err != nil {
@@ -68,20 +72,4 @@ func (c *Client) countShard(ctx context.Context, shard uint32, q *wire.CountSafe
 		}
 		q.After = page.Next
 	}
-}
-
-// MissingDisks returns the disks that no node serves now: those that may come back, and those that are retired. A disk
-// that hangs is not served.
-func MissingDisks(st *ClusterStatus) (down, gone []eggs.DiskID) {
-	served := &wire.Routes{}
-	for _, n := range st.Nodes {
-		served.Nodes = append(served.Nodes, &wire.RouteNode{Id: n.Id, Alive: true})
-		for _, d := range n.Disks {
-			if d.Error == "" && d.HungNs == 0 {
-				served.Disks = append(served.Disks, &wire.RouteDisk{Id: d.Id, Node: n.Id})
-			}
-		}
-	}
-	t := safety.NewTopology(st.NewestFacts(), served)
-	return t.Down, t.Gone
 }

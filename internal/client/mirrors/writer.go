@@ -1,4 +1,4 @@
-package client
+package mirrors
 
 import (
 	"context"
@@ -7,68 +7,53 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
 
-// The methods in this file keep a mirror's volume read-only. They need the cluster key, and copy nothing.
-
-// Mirrors lists the mirrors whose replicas are in this cluster, by volume.
-func (c *Client) Mirrors(ctx context.Context) (all []*wire.Mirror, err error) {
+// List returns the mirrors whose replicas are in this cluster, by volume.
+func List(ctx context.Context, c *client.Client) (all []*wire.Mirror, err error) {
 	for after := uint64(0); ; after = all[len(all)-1].Volume {
-		page, err := c.listMirrors(ctx, &wire.ListMirrors{After: after})
+		list := &wire.ListMirrors{After: after}
+		ans, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListMirrors{ListMirrors: list}})
+		page := ans.GetMirrors()
 		if err != nil || len(page) == 0 {
-			return all, fail("Mirrors", 0, "", err)
+			return all, rpc.Fail("Mirrors", 0, "", err)
 		}
 		all = append(all, page...)
 	}
 }
 
-// Mirror returns the mirror of a volume. Kind NotExist.
-func (c *Client) Mirror(ctx context.Context, volume eggs.InodeID) (*wire.Mirror, error) {
-	page, err := c.listMirrors(ctx, &wire.ListMirrors{After: uint64(volume) - 1, Limit: 1})
-	if err == nil && (len(page) == 0 || page[0].Volume != uint64(volume)) {
-		err = eggs.E("", eggs.NotExist, "the volume follows no source")
-	}
-	if err != nil {
-		return nil, fail("Mirror", volume, "", err)
-	}
-	return page[0], nil
-}
-
-func (c *Client) listMirrors(ctx context.Context, list *wire.ListMirrors) ([]*wire.Mirror, error) {
-	ans, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListMirrors{ListMirrors: list}})
-	return ans.GetMirrors(), err
-}
-
-// MirrorWriter has the exclusive right to change a mirror's volume. It is for one goroutine at a time.
-type MirrorWriter struct {
-	c      *Client
+// Writer has the exclusive right to change a mirror's volume. It is for one goroutine at a time.
+type Writer struct {
+	c      *client.Client
 	record *wire.Mirror
 }
 
 // Follow creates a mirror with the volume, the source and the lag of m. When it returns, the volume has all changes
 // that write-behind clients have acknowledged, and is read-only. If one of them does not respond, it fails with an
 // UnflushedError, and the volume stays an ordinary one. After any error it can be repeated. Kind Exist.
-func (c *Client) Follow(ctx context.Context, m *wire.Mirror) (*MirrorWriter, error) {
-	w, _, err := c.follow(ctx, m, false)
-	return w, fail("Follow", eggs.InodeID(m.Volume), "", err)
+func Follow(ctx context.Context, c *client.Client, m *wire.Mirror) (*Writer, error) {
+	w, _, err := follow(ctx, c, m, false)
+	return w, rpc.Fail("Follow", eggs.InodeID(m.Volume), "", err)
 }
 
 // ForceFollow is Follow, but goes on without the clients that do not respond, and returns them. Their pending changes
 // in the volume are lost.
-func (c *Client) ForceFollow(ctx context.Context, m *wire.Mirror) (*MirrorWriter, Unflushed, error) {
-	w, skipped, err := c.follow(ctx, m, true)
-	return w, skipped, fail("Follow", eggs.InodeID(m.Volume), "", err)
+func ForceFollow(ctx context.Context, c *client.Client, m *wire.Mirror) (*Writer, Unflushed, error) {
+	w, skipped, err := follow(ctx, c, m, true)
+	return w, skipped, rpc.Fail("Follow", eggs.InodeID(m.Volume), "", err)
 }
 
-func (c *Client) follow(ctx context.Context, m *wire.Mirror, force bool) (*MirrorWriter, Unflushed, error) {
-	w, err := c.acquireMirror(ctx, wire.PutMirror_CREATE, &wire.Mirror{
+func follow(ctx context.Context, c *client.Client, m *wire.Mirror, force bool) (*Writer, Unflushed, error) {
+	w, err := acquire(ctx, c, wire.PutMirror_CREATE, &wire.Mirror{
 		Volume: m.Volume, SourceAddresses: m.SourceAddresses, SourcePath: m.SourcePath, MaxLagNs: m.MaxLagNs,
 		Round: m.Round,
 	})
 	if eggs.KindOf(err) == eggs.Exist {
-		if w, err = c.takeOverStarting(ctx, eggs.InodeID(m.Volume)); err == nil {
+		if w, err = takeOverStarting(ctx, c, eggs.InodeID(m.Volume)); err == nil {
 			err = w.update(ctx, func(old *wire.Mirror) {
 				old.SourceAddresses, old.SourcePath, old.MaxLagNs = m.SourceAddresses, m.SourcePath, m.MaxLagNs
 			})
@@ -91,20 +76,20 @@ func (c *Client) follow(ctx context.Context, m *wire.Mirror, force bool) (*Mirro
 }
 
 // CancelFollow undoes a Follow that has not finished, without refusing any pending change. Kind Exist if it has.
-func (c *Client) CancelFollow(ctx context.Context, volume eggs.InodeID) error {
-	w, err := c.takeOverStarting(ctx, volume)
+func CancelFollow(ctx context.Context, c *client.Client, volume eggs.InodeID) error {
+	w, err := takeOverStarting(ctx, c, volume)
 	if err == nil {
 		err = w.Promote(ctx)
 	}
-	return fail("CancelFollow", volume, "", err)
+	return rpc.Fail("CancelFollow", volume, "", err)
 }
 
 // takeOverStarting takes over the mirror of a Follow that has not finished. Kind Exist for any other.
-func (c *Client) takeOverStarting(ctx context.Context, volume eggs.InodeID) (*MirrorWriter, error) {
-	var w *MirrorWriter
+func takeOverStarting(ctx context.Context, c *client.Client, volume eggs.InodeID) (*Writer, error) {
+	var w *Writer
 	m, err := c.Mirror(ctx, volume)
 	if err == nil && m.State == wire.Mirror_STARTING {
-		w, err = c.acquireMirror(ctx, wire.PutMirror_TAKE_OVER, &wire.Mirror{Volume: m.Volume})
+		w, err = acquire(ctx, c, wire.PutMirror_TAKE_OVER, &wire.Mirror{Volume: m.Volume})
 	}
 	if err == nil && (w == nil || w.record.State != wire.Mirror_STARTING) {
 		return nil, eggs.E("", eggs.Exist, "the volume already follows a source")
@@ -112,10 +97,10 @@ func (c *Client) takeOverStarting(ctx context.Context, volume eggs.InodeID) (*Mi
 	return w, err
 }
 
-// TakeOverMirror fences the present writer of a mirror. It finishes an interrupted Follow, and so may fail with an
+// TakeOver fences the present writer of a mirror. It finishes an interrupted Follow, and so may fail with an
 // UnflushedError. Kind NotExist if the volume follows no source.
-func (c *Client) TakeOverMirror(ctx context.Context, volume eggs.InodeID) (*MirrorWriter, error) {
-	w, err := c.acquireMirror(ctx, wire.PutMirror_TAKE_OVER, &wire.Mirror{Volume: uint64(volume)})
+func TakeOver(ctx context.Context, c *client.Client, volume eggs.InodeID) (*Writer, error) {
+	w, err := acquire(ctx, c, wire.PutMirror_TAKE_OVER, &wire.Mirror{Volume: uint64(volume)})
 	switch {
 	case err != nil:
 	case w.record.State == wire.Mirror_PROMOTING: // others may have written already, so only Promote is left to do
@@ -130,15 +115,15 @@ func (c *Client) TakeOverMirror(ctx context.Context, volume eggs.InodeID) (*Mirr
 	default:
 		err = w.guard(ctx, wire.GuardVolume_READ_ONLY)
 	}
-	return w, fail("TakeOverMirror", volume, "", err)
+	return w, rpc.Fail("TakeOverMirror", volume, "", err)
 }
 
-// acquireMirror stores a new token.
-func (c *Client) acquireMirror(ctx context.Context, change wire.PutMirror_Change, m *wire.Mirror) (
-	*MirrorWriter, error,
+// acquire stores a new token.
+func acquire(ctx context.Context, c *client.Client, change wire.PutMirror_Change, m *wire.Mirror) (
+	*Writer, error,
 ) {
-	w := &MirrorWriter{c: c}
-	m.Token = max(c.o.Random(), 1)
+	w := &Writer{c: c}
+	m.Token = max(c.Connection().Random(), 1)
 	if err := w.put(ctx, change, m); err != nil {
 		return nil, err
 	}
@@ -146,14 +131,14 @@ func (c *Client) acquireMirror(ctx context.Context, change wire.PutMirror_Change
 }
 
 // finishStart makes a drained volume read-only.
-func (w *MirrorWriter) finishStart(ctx context.Context) error {
+func (w *Writer) finishStart(ctx context.Context) error {
 	if err := w.guard(ctx, wire.GuardVolume_READ_ONLY); err != nil {
 		return err
 	}
 	return w.update(ctx, func(m *wire.Mirror) { m.State = wire.Mirror_FOLLOWING })
 }
 
-func (w *MirrorWriter) guard(ctx context.Context, stage wire.GuardVolume_Stage) error {
+func (w *Writer) guard(ctx context.Context, stage wire.GuardVolume_Stage) error {
 	g := &wire.GuardVolume{Volume: w.record.Volume, Version: w.record.Version, Stage: stage, Token: w.record.Token}
 	if stage == wire.GuardVolume_OPEN {
 		g.Token = 0
@@ -172,7 +157,7 @@ func inAllShards(ctx context.Context, f func(context.Context, eggs.ShardID) erro
 	return g.Wait()
 }
 
-func (w *MirrorWriter) put(ctx context.Context, change wire.PutMirror_Change, m *wire.Mirror) error {
+func (w *Writer) put(ctx context.Context, change wire.PutMirror_Change, m *wire.Mirror) error {
 	reply, err := w.c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutMirror{
 		PutMirror: &wire.PutMirror{Change: change, Mirror: m},
 	}})
@@ -183,27 +168,20 @@ func (w *MirrorWriter) put(ctx context.Context, change wire.PutMirror_Change, m 
 }
 
 // Record returns the mirror as this writer has last stored it. The caller must not change it.
-func (w *MirrorWriter) Record() *wire.Mirror { return w.record }
+func (w *Writer) Record() *wire.Mirror { return w.record }
 
 // Context returns the context for changing the volume and its snapshots. Such calls fail once the writer is fenced, and
 // so do those that change anything outside the volume. The client must not use write-behind.
-func (w *MirrorWriter) Context(ctx context.Context) context.Context {
-	return context.WithValue(ctx, mirrorTokenKey{}, w.record.Token)
-}
-
-type mirrorTokenKey struct{}
-
-func mirrorToken(ctx context.Context) uint64 {
-	token, _ := ctx.Value(mirrorTokenKey{}).(uint64)
-	return token
+func (w *Writer) Context(ctx context.Context) context.Context {
+	return client.WithMirrorToken(ctx, w.record.Token)
 }
 
 // Update stores the record with some changes. change must leave its volume, state and token alone.
-func (w *MirrorWriter) Update(ctx context.Context, change func(*wire.Mirror)) error {
-	return fail("UpdateMirror", eggs.InodeID(w.record.Volume), "", w.update(ctx, change))
+func (w *Writer) Update(ctx context.Context, change func(*wire.Mirror)) error {
+	return rpc.Fail("UpdateMirror", eggs.InodeID(w.record.Volume), "", w.update(ctx, change))
 }
 
-func (w *MirrorWriter) update(ctx context.Context, change func(*wire.Mirror)) error {
+func (w *Writer) update(ctx context.Context, change func(*wire.Mirror)) error {
 	encoded, err := w.record.MarshalVT()
 	m := &wire.Mirror{}
 	if err == nil {
@@ -217,7 +195,7 @@ func (w *MirrorWriter) update(ctx context.Context, change func(*wire.Mirror)) er
 }
 
 // Promote makes the volume writable as it is, and removes its mirror. After an error it can be repeated.
-func (w *MirrorWriter) Promote(ctx context.Context) error {
+func (w *Writer) Promote(ctx context.Context) error {
 	err := w.update(ctx, func(m *wire.Mirror) { m.State = wire.Mirror_PROMOTING })
 	if err == nil {
 		err = w.guard(ctx, wire.GuardVolume_OPEN)
@@ -225,10 +203,10 @@ func (w *MirrorWriter) Promote(ctx context.Context) error {
 	if err == nil {
 		err = w.put(ctx, wire.PutMirror_REMOVE, w.record)
 	}
-	return fail("Promote", eggs.InodeID(w.record.Volume), "", err)
+	return rpc.Fail("Promote", eggs.InodeID(w.record.Volume), "", err)
 }
 
-// IsFenced reports whether an error says that a MirrorWriter has lost its right.
+// IsFenced reports whether an error says that a Writer has lost its right.
 func IsFenced(err error) bool {
 	return eggs.KindOf(err) == eggs.Permission && strings.Contains(err.Error(), wire.MirrorFenced)
 }

@@ -1,4 +1,4 @@
-package client
+package mirrors
 
 import (
 	"cmp"
@@ -11,13 +11,14 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/display"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
 const (
 	// drainWait is how long Follow waits for a write-behind client that has missed a recall. One that has lost its
-	// connection needs up to tickEvery to return.
-	drainWait = 2 * tickEvery
+	// connection needs up to 5 s to return.
+	drainWait = 10 * time.Second
 	// drainPoll is how often a shard is asked again meanwhile. Each time it recalls all its exclusive leases.
 	drainPoll = 250 * time.Millisecond
 	// maxUnflushedNames is how many clients a message names.
@@ -60,7 +61,7 @@ func (e *UnflushedError) Error() string {
 
 // drain ends write-behind in the volume, so that nothing is refused that has been acknowledged. It returns the clients
 // that have not confirmed that within drainWait.
-func (w *MirrorWriter) drain(ctx context.Context) (Unflushed, error) {
+func (w *Writer) drain(ctx context.Context) (Unflushed, error) {
 	if err := w.guard(ctx, wire.GuardVolume_CLOSING); err != nil {
 		return nil, err
 	}
@@ -85,8 +86,8 @@ func (w *MirrorWriter) drain(ctx context.Context) (Unflushed, error) {
 }
 
 // flush has a shard recall write-behind, and returns who has not answered.
-func (w *MirrorWriter) flush(ctx context.Context, shard eggs.ShardID) (Unflushed, error) {
-	ctx, cancel := w.c.limit(ctx)
+func (w *Writer) flush(ctx context.Context, shard eggs.ShardID) (Unflushed, error) {
+	ctx, cancel := progress.WithTimeout(ctx, w.c.Timeout())
 	defer cancel()
 	reply, err := w.c.Fenced().Do(ctx, &wire.ShardRequest{
 		Shard: uint32(shard), Epoch: &wire.EpochStep{Kind: wire.EpochStep_FLUSH, Volume: w.record.Volume},

@@ -1,12 +1,14 @@
-package client
+package blocks
 
 import (
 	"context"
 	"fmt"
 	"slices"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
@@ -16,24 +18,15 @@ import (
 // those listed in b. Open readers find the new blocks, and the garbage collector erases the old ones. Kinds: Conflict
 // if the span or its file has changed, NoSpace if there are still too few disks, Corrupt or Unavailable if it cannot be
 // read. The disks that have the old blocks may be full.
-func (c *Client) Widen(ctx context.Context, b *BlockSpan) error {
-	return fail("Widen", b.File, "", c.widen(ctx, b))
+func (c *Client) Widen(ctx context.Context, b *client.BlockSpan) error {
+	return rpc.Fail("Widen", b.File, "", c.widen(ctx, b))
 }
 
-// WideBlockSize returns the block size that the span will have after Widen.
-func (b *BlockSpan) WideBlockSize() int64 {
-	l, err := erasure.Plan(b.Size, b.Want, b.span.Layout.CellSize)
-	if err != nil {
-		return b.BlockSize()
-	}
-	return int64(l.BlockSize())
-}
-
-func (c *Client) widen(ctx context.Context, b *BlockSpan) error {
+func (c *Client) widen(ctx context.Context, b *client.BlockSpan) error {
 	if b.Want.Blocks() <= b.Parity.Blocks() {
 		return eggs.E("client.Widen", eggs.Invalid, "the span is as wide as its policy wanted")
 	}
-	l, err := erasure.Plan(b.Size, b.Want, b.span.Layout.CellSize)
+	l, err := erasure.Plan(b.Size, b.Want, b.Stored.Layout.CellSize)
 	if err != nil {
 		return err
 	}
@@ -42,7 +35,7 @@ func (c *Client) widen(ctx context.Context, b *BlockSpan) error {
 			if d.Free >= 2*uint64(l.BlockSize()) { // a block also has a header and checksums
 				continue
 			}
-			if b.isOn(d.Id) {
+			if isOn(b, d.Id) {
 				s.Scratch.AnyFreeSpace = true
 			} else if d.Free < uint64(l.BlockSize()) && len(s.Avoid) < blockswap.MaxAvoid {
 				s.Avoid = append(s.Avoid, eggs.DiskID(d.Id))
@@ -58,7 +51,9 @@ func (c *Client) widen(ctx context.Context, b *BlockSpan) error {
 
 // reencode reads a span and writes it to a scratch file in another layout. setup completes the swap with the verb that
 // exchanges the blocks.
-func (c *Client) reencode(ctx context.Context, b *BlockSpan, l erasure.Layout, setup func(*blockswap.Swap)) error {
+func (c *Client) reencode(
+	ctx context.Context, b *client.BlockSpan, l erasure.Layout, setup func(*blockswap.Swap),
+) error {
 	buf := erasure.NewBuffer(int(l.Padded()))
 	defer buf.Release()
 	data := buf.Bytes[:b.Size]
@@ -72,25 +67,25 @@ func (c *Client) reencode(ctx context.Context, b *BlockSpan, l erasure.Layout, s
 	defer enc.Release()
 	s := &blockswap.Swap{File: b.File, Scratch: &wire.InitiateSpan{
 		Size: uint64(b.Size), Crc: enc.CRC, D: uint32(l.Parity.D), P: uint32(l.Parity.P),
-		Stripes: uint32(l.Stripes), CellSize: l.CellSize, Class: b.span.Class,
+		Stripes: uint32(l.Stripes), CellSize: l.CellSize, Class: b.Stored.Class,
 		BlockCrcs: enc.BlockCRCs, StripeCrcs: enc.StripeCRCs,
 	}}
-	s.Label = blockswap.LabelOf(b.span.Origin, l)
+	s.Label = blockswap.LabelOf(b.Stored.Origin, l)
 	setup(s)
 	return c.swapBlocks(ctx, s, enc.PageCRCs, enc.Blocks, func(disk uint64) blockio.Space {
-		if s.Scratch.AnyFreeSpace && b.isOn(disk) { // the erase of the old block returns the space
+		if s.Scratch.AnyFreeSpace && isOn(b, disk) { // the erase of the old block returns the space
 			return blockio.UseReserve
 		}
 		return blockio.FreeSpace
 	})
 }
 
-func (b *BlockSpan) isOn(disk uint64) bool {
+func isOn(b *client.BlockSpan, disk uint64) bool {
 	return slices.ContainsFunc(b.Blocks, func(c *wire.Certificate) bool { return c.Disk == disk })
 }
 
 // readSpanWhole fills data with the bytes of a span, from whole blocks that are verified.
-func (c *Client) readSpanWhole(ctx context.Context, b *BlockSpan, data []byte) error {
+func (c *Client) readSpanWhole(ctx context.Context, b *client.BlockSpan, data []byte) error {
 	want := make([]int, b.Parity.D)
 	for i := range want {
 		want[i] = i
@@ -100,12 +95,12 @@ func (c *Client) readSpanWhole(ctx context.Context, b *BlockSpan, data []byte) e
 		return err
 	}
 	defer rec.Release()
-	for e := range b.span.Layout.Extents(0, b.Size) {
+	for e := range b.Stored.Layout.Extents(0, b.Size) {
 		copy(data[e.Span:], rec.Blocks[e.Block][e.Offset:][:e.Length])
 	}
-	if crc := erasure.CRC(data); crc != b.span.CRC {
+	if crc := erasure.CRC(data); crc != b.Stored.CRC {
 		return eggs.E("client.ReadSpan", eggs.Corrupt, fmt.Sprintf(
-			"span at %d: checksum %08x, wanted %08x", b.Offset, crc, b.span.CRC))
+			"span at %d: checksum %08x, wanted %08x", b.Offset, crc, b.Stored.CRC))
 	}
 	return nil
 }

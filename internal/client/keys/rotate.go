@@ -1,14 +1,17 @@
-package client
+package keys
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -17,34 +20,34 @@ const (
 	keyPause   = 100 * time.Millisecond
 )
 
-// KeyRotation is the progress of a rotation of the cluster's key.
-type KeyRotation struct {
+// Rotation is the progress of a rotation of the cluster's key.
+type Rotation struct {
 	Old, New string // ids of keys
 	File     string // the key file of this client; it has both keys until the rotation is finished
 	Nodes    int    // members of the cluster; all have reached this phase
 	Finished bool   // the old key is no longer accepted
 }
 
-// RotateKey generates a new cluster key, and installs it on all nodes and in this client's key file. Both keys are
+// Rotate generates a new cluster key, and installs it on all nodes and in this client's key file. Both keys are
 // valid until it is called with finish. It is idempotent, and resumes an interrupted rotation. If the key file is a
 // copy from a rotation that was finished elsewhere, a call without finish begins a new rotation. Kinds: Conflict
 // during another rotation, Invalid if finish comes first. Other errors name the nodes that are not done.
-func (c *Client) RotateKey(ctx context.Context, finish bool) (KeyRotation, error) {
-	if c.keyFile == nil {
-		return KeyRotation{}, fail("RotateKey", 0, "", eggs.E("", eggs.Unsupported, "a key file is required"))
+func Rotate(ctx context.Context, c *client.Client, finish bool) (Rotation, error) {
+	if c.Connection().KeyFile == nil {
+		return Rotation{}, rpc.Fail("RotateKey", 0, "", eggs.E("", eggs.Unsupported, "a key file is required"))
 	}
-	r := &keyRotation{c: c, file: c.keyFile.Path}
+	r := &keyRotation{c: c, file: c.Connection().KeyFile.Path}
 	err := r.run(ctx, finish)
-	done := KeyRotation{File: r.file, Nodes: len(r.members), Finished: finish && err == nil}
+	done := Rotation{File: r.file, Nodes: len(r.members), Finished: finish && err == nil}
 	if r.key != nil {
 		done.Old, done.New = r.key.Old(), r.key.Young()
 	}
-	return done, fail("RotateKey", 0, "", err)
+	return done, rpc.Fail("RotateKey", 0, "", err)
 }
 
-// keyRotation is one call of RotateKey.
+// keyRotation is one call of Rotate.
 type keyRotation struct {
-	c       *Client
+	c       *client.Client
 	file    string
 	key     *auth.Key // the content of the file
 	members []*wire.NodeFact
@@ -112,7 +115,7 @@ func (r *keyRotation) begin(ctx context.Context) error {
 	if err := r.save(next); err != nil {
 		return err
 	}
-	keys, err := r.c.listKeys(ctx)
+	keys, err := listKeys(ctx, r.c)
 	if err != nil {
 		return err
 	}
@@ -121,7 +124,7 @@ func (r *keyRotation) begin(ctx context.Context) error {
 			continue
 		}
 		fact := &wire.KeyFact{Id: k.Id, Name: k.Name, Role: k.Role, Signer: next.Old()}
-		if err := r.c.putKey(ctx, &wire.PutKey{Key: fact}); err != nil {
+		if err := putKey(ctx, r.c, &wire.PutKey{Key: fact}); err != nil {
 			return err
 		}
 	}
@@ -141,7 +144,7 @@ func (r *keyRotation) finish(ctx context.Context) error {
 func (r *keyRotation) oldKeyEnded(ctx context.Context) (ended bool, err error) {
 	old := r.key.Only(r.key.Old())
 	err = r.eachMember(ctx, func(node eggs.NodeID) error {
-		accepted, err := r.c.acceptsKey(ctx, node, old)
+		accepted, err := acceptsKey(ctx, r.c, node, old)
 		ended = ended || err == nil && !accepted
 		return err
 	})
@@ -158,7 +161,7 @@ func (r *keyRotation) save(key *auth.Key) error {
 
 // listMembers lists the nodes that belong to the cluster, whether they run or not.
 func (r *keyRotation) listMembers(ctx context.Context) error {
-	facts, err := r.c.facts(ctx)
+	facts, err := r.c.Facts(ctx)
 	if err != nil {
 		return err
 	}
@@ -218,4 +221,28 @@ func retryUntil(ctx context.Context, until time.Time, do func() error) error {
 		case <-time.After(keyPause):
 		}
 	}
+}
+
+// acceptsKey reports whether a node accepts a connection that is made with key.
+func acceptsKey(ctx context.Context, c *client.Client, node eggs.NodeID, key *auth.Key) (bool, error) {
+	nodes := c.Routes().GetNodes()
+	i := slices.IndexFunc(nodes, func(n *wire.RouteNode) bool { return n.Id == uint64(node) })
+	if i < 0 {
+		return false, eggs.E("", eggs.Unavailable, "its address is not known")
+	}
+	dial, err := rpc.Dialer(c.Connection().Network, key, 0)
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := progress.WithTimeout(ctx, rpc.DialTimeout)
+	defer cancel()
+	conn, err := dial(ctx, nodes[i].Address, wire.ALPNRPC)
+	if err == nil { // the node has shown a certificate that key has signed
+		conn.Close()
+		return true, nil
+	}
+	if eggs.KindOf(err) == eggs.Permission {
+		return false, nil
+	}
+	return false, err
 }

@@ -1,8 +1,7 @@
-package client
+package peers
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"eggsfs/wire"
@@ -28,14 +27,5 @@ func TestClientsOf(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
-	}
-}
-
-// TestProcessFitsHello: a node refuses a larger hello, so a long mount point would make the mount fail.
-func TestProcessFitsHello(t *testing.T) {
-	hello := wire.NewHello(1, 0, "version")
-	hello.Process = thisProcess(strings.Repeat("/directory", 409))
-	if size := hello.SizeVT(); size > wire.MaxHello {
-		t.Errorf("the hello has %d bytes", size)
 	}
 }

@@ -1,4 +1,4 @@
-package client
+package peers
 
 import (
 	"cmp"
@@ -7,7 +7,9 @@ import (
 	"slices"
 	"sync"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
@@ -22,7 +24,7 @@ type ConnectedClient struct {
 	Version    string
 	Protocol   uint32 // the newest that it supports
 	MountPoint string
-	NoAtime    bool // as in Config
+	NoAtime    bool // as in client.Config
 
 	KeyID, KeyName string // empty for the cluster key
 	Role           string
@@ -31,12 +33,12 @@ type ConnectedClient struct {
 	LastRequest eggs.Time // 0: none on its open connections
 }
 
-// ConnectedClients queries all nodes for their clients, and returns them without the caller. If unanswered is not
+// List queries all nodes for their clients, and returns them without the caller. If unanswered is not
 // empty, the list may be incomplete. It needs the cluster key, and fails with Kind Permission for others.
-func (c *Client) ConnectedClients(ctx context.Context) (
+func List(ctx context.Context, c *client.Client) (
 	all []ConnectedClient, unanswered map[eggs.NodeID]error, err error,
 ) {
-	listed, err := c.listConnections(ctx, &wire.ListClients{})
+	listed, err := listConnections(ctx, c, &wire.ListClients{})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -44,7 +46,7 @@ func (c *Client) ConnectedClients(ctx context.Context) (
 	for _, reply := range listed.ByNode {
 		connections = append(connections, reply.Connections...)
 	}
-	return clientsOf(connections, c.o.process.GetId()), listed.Unanswered, nil
+	return clientsOf(connections, c.Connection().ProcessID), listed.Unanswered, nil
 }
 
 // Connections is what the nodes say about their clients.
@@ -54,8 +56,8 @@ type Connections struct {
 }
 
 // listConnections sends q to all nodes.
-func (c *Client) listConnections(ctx context.Context, q *wire.ListClients) (listed Connections, err error) {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+func listConnections(ctx context.Context, c *client.Client, q *wire.ListClients) (listed Connections, err error) {
+	ctx, cancel := context.WithTimeout(ctx, client.StatusTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -71,7 +73,7 @@ func (c *Client) listConnections(ctx context.Context, q *wire.ListClients) (list
 			case failed == nil:
 				listed.ByNode[eggs.NodeID(n.Id)] = reply.(*wire.ListClientsReply)
 			case eggs.KindOf(failed) == eggs.Permission:
-				err = fail("ConnectedClients", 0, "", failed)
+				err = rpc.Fail("ConnectedClients", 0, "", failed)
 			default:
 				listed.Unanswered[eggs.NodeID(n.Id)] = failed
 			}
@@ -124,4 +126,22 @@ func clientOf(conn *wire.ClientConnection) ConnectedClient {
 		x.KeyID = auth.KeyID(conn.Key).String()
 	}
 	return x
+}
+
+// ListLoad returns the other clients' connections with their load. Kind Permission without the cluster key.
+func ListLoad(ctx context.Context, c *client.Client) (Connections, error) {
+	listed, err := listConnections(ctx, c, &wire.ListClients{Load: true})
+	for _, reply := range listed.ByNode {
+		reply.Connections = slices.DeleteFunc(reply.Connections, func(conn *wire.ClientConnection) bool {
+			return conn.Process != nil && conn.Process.Id == c.Connection().ProcessID
+		})
+	}
+	return listed, err
+}
+
+// Evict ends a client's registration in a directory or, with dir 0, in all, and returns how many it has ended. It needs
+// the cluster key.
+func Evict(ctx context.Context, c *client.Client, id client.ClientID, dir eggs.InodeID) (ended int, err error) {
+	ended, err = c.Connection().Registrations.Evict(ctx, id, dir, c.Shard)
+	return ended, rpc.Fail("Evict", dir, id.String(), err)
 }

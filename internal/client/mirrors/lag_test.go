@@ -1,4 +1,4 @@
-package client
+package mirrors
 
 import (
 	"testing"
@@ -19,7 +19,7 @@ func TestMirrorLag(t *testing.T) {
 		"the source's clock is ahead": {&wire.Mirror{Since: 10, Synced: 500, Finished: 70}, 30},
 		"the caller's clock is late":  {&wire.Mirror{Since: 110, Synced: 160, Finished: 170}, 0},
 	} {
-		if got := MirrorLag(c.m, 100); got != c.want {
+		if got := Lag(c.m, 100); got != c.want {
 			t.Errorf("%s: the lag is %d, want %d", name, got, c.want)
 		}
 	}
