@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
@@ -119,7 +120,7 @@ func (e *engine) logFinishedBatch() bool {
 			return left >= maxDone
 		}
 		e.c.log.Warn("finished transactions can't be logged", "count", n, "error", err)
-		if !sleep(e.ctx, pause) {
+		if !backoff.Sleep(e.ctx, pause) {
 			return false
 		}
 		pause = min(2*pause, maxBackoff)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
@@ -113,7 +114,7 @@ func (u *unpinner) run() {
 		})
 		switch {
 		case err != nil:
-			if !sleep(u.e.ctx, pause) {
+			if !backoff.Sleep(u.e.ctx, pause) {
 				return
 			}
 			pause = min(2*pause, longestRest)

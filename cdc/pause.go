@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/wire"
 )
 
@@ -32,7 +33,7 @@ func (c *CDC) admit(ctx context.Context, r *wire.CdcRequest) (leave func(), err 
 func (e *engine) awaitTransactions(ctx context.Context, d time.Duration) {
 	for end := time.Now().Add(d); e.c.machine.unfinished() > 0 && time.Now().Before(end); {
 		notify(e.wakeLog)
-		if notify(e.batchReady); !sleep(ctx, minBackoff) {
+		if notify(e.batchReady); !backoff.Sleep(ctx, minBackoff) {
 			return
 		}
 	}

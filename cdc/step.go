@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
@@ -59,7 +60,7 @@ func (s *steps) doAll(stage uint32, at uint64, verbs ...*wire.Verb) (r []*wire.R
 		if !ok || no == nil || eggs.Kind(no.Kind) != eggs.Locked {
 			return r, no, ok
 		}
-		if !s.e.c.offline && !sleep(s.e.ctx, pause) { // offline, nothing can release the lock meanwhile
+		if !s.e.c.offline && !backoff.Sleep(s.e.ctx, pause) { // offline, nothing can release the lock meanwhile
 			return nil, nil, false
 		}
 		pause = min(2*pause, maxLockBackoff)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/delta"
@@ -119,9 +120,7 @@ func (c *Client) diagnose(
 	}
 	r := health.Diagnose(*in)
 	if r.Leaderless() > 0 {
-		select {
-		case <-time.After(electionTime):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, electionTime) {
 			return nil, rpc.TimeoutError(ctx, false, nil)
 		}
 		if in, err = collect(ctx); err != nil {

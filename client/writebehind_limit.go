@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/progress"
 )
@@ -27,10 +28,8 @@ func (b *writeBehind) limit(ctx context.Context) (context.Context, context.Cance
 func (b *writeBehind) follow(ctx context.Context, ops []*pendingOp) {
 	uploading := func(op *pendingOp) bool { return op.upload != nil && !isClosed(op.upload.Ended()) }
 	for len(ops) > 0 {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, followEvery) {
 			return
-		case <-time.After(followEvery):
 		}
 		before := len(ops)
 		ops = slices.DeleteFunc(ops, func(op *pendingOp) bool { return isClosed(op.done) })

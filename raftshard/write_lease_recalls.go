@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -148,9 +149,7 @@ func (s *Shard) awaitPostponed(ctx context.Context, q *wire.ShardQuery) error {
 			})
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return waitError(ctx.Err())
 		}
 	}

@@ -125,10 +125,8 @@ func start(ctx context.Context, c *controller.Controller, cfg client.Config) (*c
 		if ctx.Err() == nil {
 			cfg.Logger.Warn("waiting for the cluster", "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, connectPause) {
 			return nil, nil
-		case <-time.After(connectPause):
 		}
 	}
 }

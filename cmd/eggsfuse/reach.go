@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/display"
 )
 
@@ -43,10 +44,8 @@ func (s *settings) reach() (client.API, error) {
 			fmt.Fprintf(display.Stderr, "eggsfuse: the cluster does not answer yet, waiting up to %v: %s\n", s.wait,
 				display.ErrorText(err))
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, reachPause) {
 			return nil, err
-		case <-time.After(reachPause):
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/settings/unitflag"
 	"eggsfs/jepsen/acceptance"
 	"eggsfs/jepsen/harness"
@@ -143,7 +144,7 @@ func (s *series) runAll(ctx context.Context, stagger time.Duration) error {
 	s.begin = time.Now()
 	var wg sync.WaitGroup
 	for job := range s.jobs {
-		if job > 0 && (job >= s.runs && s.soak == 0 || !sleep(ctx, stagger)) {
+		if job > 0 && (job >= s.runs && s.soak == 0 || !backoff.Sleep(ctx, stagger)) {
 			break
 		}
 		wg.Go(func() {
@@ -158,15 +159,6 @@ func (s *series) runAll(ctx context.Context, stagger time.Duration) error {
 		return errFailed
 	}
 	return s.err
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // series is the state of the runs of one command.

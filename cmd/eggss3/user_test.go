@@ -64,11 +64,11 @@ func TestReadSecret(t *testing.T) {
 		wide += string([]byte{byte(r), 0})
 	}
 	for text, isValid := range map[string]bool{
-		secret: true, "\ufeff" + secret + "\r\n": true, "\xff\xfe" + wide: true, wide: true,
+		secret: true, "\ufeff" + secret + "\r\n": true, "\xff\xfe" + wide: true,
 		"# of ann\n\n  " + secret + "\n# end\n": true,
 
 		"": false, "#" + secret: false, secret + " # of ann": false, "ann\n" + secret: false, "ann\r" + secret: false,
-		"a s\xe9cret#1": false, secret + "\u200b": false,
+		"a s\xe9cret#1": false, secret + "\u200b": false, wide: false,
 	} {
 		file := filepath.Join(t.TempDir(), "secret")
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/node/config"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/probe"
@@ -54,10 +55,8 @@ func (n *Node) learnCluster() error {
 			n.log.Info(why)
 			logged = time.Now()
 		}
-		select {
-		case <-n.ctx.Done():
+		if !backoff.Sleep(n.ctx, joinRetry) {
 			return n.ctx.Err()
-		case <-time.After(joinRetry):
 		}
 	}
 }

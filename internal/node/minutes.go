@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/blockd"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/wire"
 )
 
@@ -37,10 +38,8 @@ func (n *Node) watchMinutes(ctx context.Context) {
 			}
 			n.web.RecordSpace(time.Now(), routes, policy)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, now.Truncate(time.Minute).Add(time.Minute).Sub(now)) {
 			return
-		case <-time.After(now.Truncate(time.Minute).Add(time.Minute).Sub(now)):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"time"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/promtool"
 	"eggsfs/jepsen/slowdisk"
@@ -132,7 +133,7 @@ func (n *diskNode) loseDisk(ctx context.Context) (string, error) {
 	if err := os.Rename(root, root+".lost"); err != nil {
 		return "", err
 	}
-	for sleep(ctx, time.Second) {
+	for backoff.Sleep(ctx, time.Second) {
 		if out, err := n.Eggs(ctx, "disk", "list"); err != nil || bytes.Contains(out, []byte("not served")) {
 			return string(id[1]), err
 		}
@@ -145,7 +146,7 @@ func (n *diskNode) rebuild(ctx context.Context, disk string) error {
 	if err := n.eggs(ctx, "disk", "retire", "--lost", disk); err != nil {
 		return err
 	}
-	for before := 0.0; sleep(ctx, 2*time.Second); {
+	for before := 0.0; backoff.Sleep(ctx, 2*time.Second); {
 		repaired, err := n.metric(repairedBytes)
 		if err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/workload"
 )
@@ -132,7 +133,7 @@ func (e *env) trial(
 	e.progressf("failover: %s, %d times", f.label, n)
 	var times []float64
 	one := func(i int) error {
-		if !sleep(ctx, rest) {
+		if !backoff.Sleep(ctx, rest) {
 			return ctx.Err()
 		}
 		t, err := took(ctx, func() error { return f.do(i) })

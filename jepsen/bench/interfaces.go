@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"eggsfs/internal/backoff"
 )
 
 // interfaces are the names that BENCH_SYSTEMS has for the ways to copy large files.
@@ -112,7 +114,7 @@ func (e *env) copyShapes(ctx context.Context, part string, c *copier, local stri
 		return err
 	}
 	c.rig.Node(2).Kill()
-	sleep(ctx, nodeDownDelay)
+	backoff.Sleep(ctx, nodeDownDelay)
 	return pass("read", ".down", ", a node down")
 }
 

@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"eggsfs/internal/backoff"
 )
 
 const (
@@ -229,7 +231,7 @@ func (e *env) jobs(ctx context.Context, part string, r *running) error {
 			if err := s.renew(); err != nil {
 				return err
 			}
-			sleep(ctx, afterUnmount)
+			backoff.Sleep(ctx, afterUnmount)
 		}
 		t = tasks(src, dir())[i] // a new mount has another path
 		e.task(ctx, part, s.system, t)

@@ -17,6 +17,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"time"
+
+	"eggsfs/internal/backoff"
 )
 
 const (
@@ -153,7 +155,7 @@ func awaitMinIO(ctx context.Context, url string, roots *x509.CertPool) error {
 			}
 			err = errors.New(answer.Status)
 		}
-		if time.Now().After(end) || !sleep(ctx, 100*time.Millisecond) {
+		if time.Now().After(end) || !backoff.Sleep(ctx, 100*time.Millisecond) {
 			return fmt.Errorf("wait for MinIO at %s: not ready after %s: %w", url, startLimit, err)
 		}
 	}
@@ -167,7 +169,7 @@ func awaitNone(ctx context.Context, pattern string) error {
 		if err != nil || len(left) == 0 {
 			return err
 		}
-		if time.Now().After(end) || !sleep(ctx, uploadPoll) {
+		if time.Now().After(end) || !backoff.Sleep(ctx, uploadPoll) {
 			return fmt.Errorf("wait for the upload of %s: %d blocks are left after %s", left[0], len(left), uploadLimit)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+
+	"eggsfs/internal/backoff"
 )
 
 // listing is one trial of a cold ls -lR. Its tree has the shape of the jobs' tree, and five times its files.
@@ -27,7 +29,7 @@ func (e *env) listing(ctx context.Context, part string, r *running) error {
 	if err := s.renew(); err != nil {
 		return err
 	}
-	sleep(ctx, afterUnmount)
+	backoff.Sleep(ctx, afterUnmount)
 	files := int64(treeTops * dirsPerTop * treeFiles)
 	e.task(ctx, part, s.system, task{
 		key: "listing", label: "cold ls -lR", args: []string{"ls", "-lR", filepath.Join(s.dir, "tree")},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/promtool"
 )
 
@@ -64,7 +65,7 @@ func (e *env) scraped(ctx context.Context, s system, pages map[string]string) ([
 	failed := make(chan error, 1)
 	go func() {
 		var err error
-		for err == nil && len(pages) > 0 && sleep(ctx, scrapeEvery) {
+		for err == nil && len(pages) > 0 && backoff.Sleep(ctx, scrapeEvery) {
 			_, err = promtool.Get(pages)
 		}
 		failed <- err

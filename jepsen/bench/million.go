@@ -6,6 +6,8 @@ import (
 	"os"
 	"strconv"
 	"time"
+
+	"eggsfs/internal/backoff"
 )
 
 const (
@@ -108,7 +110,7 @@ func settle(ctx context.Context, clusters ...*rig) {
 	}
 	for end := time.Now().Add(settleLimit); time.Now().Before(end); {
 		before := ticks(pids)
-		if !sleep(ctx, time.Second) || ticks(pids)-before < settleCores*float64(len(clusters)) {
+		if !backoff.Sleep(ctx, time.Second) || ticks(pids)-before < settleCores*float64(len(clusters)) {
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/netns"
 )
 
@@ -220,7 +221,7 @@ func (r linkRun) measure(ctx context.Context, j linkJob) (took time.Duration, wi
 // idleTraffic waits until the link is idle, and returns its counters.
 func (r linkRun) idleTraffic(ctx context.Context) (netns.Traffic, error) {
 	now, err := r.link.Traffic()
-	for err == nil && sleep(ctx, idleTime) {
+	for err == nil && backoff.Sleep(ctx, idleTime) {
 		before := now.Sent + now.Received
 		now, err = r.link.Traffic()
 		if now.Sent+now.Received < before+idleBytes {

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -99,11 +100,11 @@ func (e *env) idle(ctx context.Context, part string) error {
 	}
 	defer c.close()
 	e.progressf("idle: %s", idleDelay+idleFor)
-	if !sleep(ctx, idleDelay) {
+	if !backoff.Sleep(ctx, idleDelay) {
 		return ctx.Err()
 	}
 	a, t := ticks(c.pids()), time.Now()
-	if !sleep(ctx, idleFor) {
+	if !backoff.Sleep(ctx, idleFor) {
 		return ctx.Err()
 	}
 	cpu := 100 * (ticks(c.pids()) - a) / time.Since(t).Seconds()
@@ -115,15 +116,6 @@ func (e *env) idle(ctx context.Context, part string) error {
 		Values: []float64{memory(c.pids(), "VmRSS")},
 	})
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 func plural(n int, what string) string {

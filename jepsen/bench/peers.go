@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/slowdisk"
 )
 
@@ -190,7 +191,7 @@ func awaitVolumes(ctx context.Context, dirs []string) error {
 		if volumes >= seaweedVolumes {
 			return nil
 		}
-		if time.Now().After(end) || !sleep(ctx, 100*time.Millisecond) {
+		if time.Now().After(end) || !backoff.Sleep(ctx, 100*time.Millisecond) {
 			return fmt.Errorf("weed has made only %d of %d volumes in %s", volumes, seaweedVolumes, dirs)
 		}
 	}

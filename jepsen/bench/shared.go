@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"eggsfs/internal/backoff"
 )
 
 // The pattern of IO500's mdtest-hard.
@@ -173,7 +175,7 @@ func (e *env) sharedOn(ctx context.Context, part string, mounts [2]system) error
 		e.row(all, job{part: part, variant: "shared", names: map[string]string{phase.action: phase.label}},
 			phase.action, results, err)
 		if phase.action == "create" && !e.short {
-			sleep(ctx, afterCreates)
+			backoff.Sleep(ctx, afterCreates)
 		}
 	}
 	return nil

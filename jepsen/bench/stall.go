@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 )
 
 const (
@@ -78,9 +79,9 @@ func longest(mnt string) func(context.Context, func() error) (time.Duration, err
 				return nil
 			})
 		}
-		sleep(ctx, stallBefore)
+		backoff.Sleep(ctx, stallBefore)
 		err := fault()
-		sleep(ctx, stallAfter)
+		backoff.Sleep(ctx, stallAfter)
 		stop.Store(true)
 		err = errors.Join(err, g.Wait(), ctx.Err()) // first, so that took is final
 		return slices.Max(took), err

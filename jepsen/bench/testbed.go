@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/netns"
 	"eggsfs/jepsen/workload"
@@ -85,7 +86,7 @@ func (e *env) testbedCluster(ctx context.Context) (c testbedCluster, err error) 
 	}
 	for end := time.Now().Add(startLimit); ; {
 		_, err := c.Eggs(ctx, "status", "--exit-code")
-		if err == nil || time.Now().After(end) || !sleep(ctx, time.Second) {
+		if err == nil || time.Now().After(end) || !backoff.Sleep(ctx, time.Second) {
 			return c, err
 		}
 	}

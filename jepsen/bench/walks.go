@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"time"
+
+	"eggsfs/internal/backoff"
 )
 
 // campusRoundTrip is long enough that a walk's time is mostly that of its queries.
@@ -43,7 +45,7 @@ func (e *env) walks(ctx context.Context, part string, r *running) error {
 		if err := s.renew(); err != nil {
 			return err
 		}
-		sleep(ctx, afterUnmount)
+		backoff.Sleep(ctx, afterUnmount)
 		want := dirs[shape.key]
 		e.task(ctx, part, s.system, task{
 			key: "walk." + shape.key, label: "cold find, " + shape.label, size: size{dirs: want},

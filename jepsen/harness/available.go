@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/netns"
 	"eggsfs/jepsen/workload"
@@ -171,9 +172,7 @@ func (w *probe) awaitBalance(ctx context.Context, o Outage) error {
 	ctx, cancel := context.WithTimeout(ctx, quiesceLimit)
 	defer cancel()
 	for {
-		select {
-		case <-time.After(restAfter):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, restAfter) {
 			return fmt.Errorf("the nodes do not lead equally many groups again: %w", ctx.Err())
 		}
 		leads := map[uint64]int{}

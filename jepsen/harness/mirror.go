@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/check"
 	"eggsfs/jepsen/history"
 	"eggsfs/jepsen/report"
@@ -146,10 +147,7 @@ func (m *mirrorRun) watch(ctx context.Context) {
 	group.Go(func() error {
 		for n := 0; watching.Err() == nil; n++ {
 			replica.Probe(ctx, term, n)
-			select {
-			case <-watching.Done():
-			case <-time.After(200 * time.Millisecond):
-			}
+			backoff.Sleep(watching, 200*time.Millisecond)
 		}
 		return nil
 	})

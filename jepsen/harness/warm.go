@@ -4,6 +4,8 @@ import (
 	"context"
 	"path/filepath"
 	"time"
+
+	"eggsfs/internal/backoff"
 )
 
 const (
@@ -27,10 +29,7 @@ func (r *run) warm(ctx context.Context) {
 		} else {
 			failed++
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(warmPause):
-		}
+		backoff.Sleep(ctx, warmPause)
 	}
 	r.say("eggs warm: %d times done, %d times failed", done, failed)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/netns"
 )
@@ -79,7 +80,7 @@ func killClients(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, 
 				err = t.checkFiles(ctx, dir.Target, data)
 			}
 			// Another fault may still keep a group from answering.
-			if k := eggs.KindOf(err); k != eggs.Timeout && k != eggs.Unavailable || !sleep(ctx, pollEvery) {
+			if k := eggs.KindOf(err); k != eggs.Timeout && k != eggs.Unavailable || !backoff.Sleep(ctx, pollEvery) {
 				return err
 			}
 		}
@@ -127,7 +128,7 @@ func evict(fault mountFault) injector {
 		i, begin := rng.IntN(len(t.Mounts)), time.Now()
 		t.Releasing[i].Lock()
 		defer t.Releasing[i].Unlock()
-		sleep(ctx, gatherTime)
+		backoff.Sleep(ctx, gatherTime)
 		delay := time.Since(begin)
 		f, err := t.hitMount(i, fault, rng)
 		if err == nil {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"eggsfs/internal/backoff"
 )
 
 const (
@@ -79,7 +81,7 @@ func (w driveWatch) recovered(ctx context.Context) error {
 
 // pollHangs reads the status until it has a hanging disk or none, as wanted, or until the limit. It returns the last.
 func (w driveWatch) pollHangs(ctx context.Context, limit time.Duration, wanted bool) ([]string, error) {
-	for end := time.Now().Add(limit); sleep(ctx, watchInterval); {
+	for end := time.Now().Add(limit); backoff.Sleep(ctx, watchInterval); {
 		hangs, err := w.hangs(ctx)
 		if err != nil || (len(hangs) > 0) == wanted || !time.Now().Before(end) {
 			return hangs, err
@@ -95,7 +97,7 @@ func (w driveWatch) keepWriting(ctx context.Context) (stop func(), wait func() e
 	var wg sync.WaitGroup
 	var err error
 	wg.Go(func() {
-		for more := true; more; more = err == nil && sleep(writing, watchInterval) {
+		for more := true; more; more = err == nil && backoff.Sleep(writing, watchInterval) {
 			err = w.write(ctx)
 		}
 	})
@@ -115,7 +117,7 @@ func (w driveWatch) repeat(
 		if w.timed && longest > delayLimit {
 			return longest, fmt.Errorf("a %s took %s, more than %s", name, longest, delayLimit)
 		}
-		sleep(ctx, watchInterval-time.Since(begin))
+		backoff.Sleep(ctx, watchInterval-time.Since(begin))
 	}
 	return longest, nil
 }

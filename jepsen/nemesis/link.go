@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/netns"
 )
 
@@ -47,7 +48,7 @@ func slowLink(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, err
 // shape shapes the links of endpoints. Healing waits for t.AwaitProgress, so it cannot rescue a stuck transfer.
 func (t *Target) shape(ctx context.Context, who string, shape netns.Shape, endpoints ...int) (*activeFault, error) {
 	called := time.Now()
-	sleep(ctx, time.Until(t.linksRestored.Add(drainTime)))
+	backoff.Sleep(ctx, time.Until(t.linksRestored.Add(drainTime)))
 	var links []*netns.Link
 	var failed error
 	restore := func() error {

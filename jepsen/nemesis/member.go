@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -66,7 +67,7 @@ func (t *Target) waitFor(ctx context.Context, what, want string, ok func([]membe
 		if err == nil && ok(all) {
 			return nil
 		}
-		if !sleep(ctx, pollEvery) {
+		if !backoff.Sleep(ctx, pollEvery) {
 			return fmt.Errorf("nemesis: not in time: %s: %+v (%w)", want, all,
 				errors.Join(err, ctx.Err()))
 		}
@@ -119,7 +120,7 @@ func (t *Target) retry(ctx context.Context, args ...string) error {
 		if err == nil {
 			return nil
 		}
-		if !sleep(ctx, pollEvery) { // the last attempt was probably killed, and says nothing
+		if !backoff.Sleep(ctx, pollEvery) { // the last attempt was probably killed, and says nothing
 			return errors.Join(previous, err)
 		}
 		previous = err
@@ -192,7 +193,7 @@ func (t *Target) replaceMember(ctx context.Context, n *cluster.Node, old string)
 		if err = n.WaitReady(ctx); err == nil {
 			break
 		}
-		if causedByOther(err) && sleep(ctx, pollEvery) { // the end of the other fault may start the node, too
+		if causedByOther(err) && backoff.Sleep(ctx, pollEvery) { // the end of the other fault may start the node, too
 			err = n.Start()
 		}
 	}

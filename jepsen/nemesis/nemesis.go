@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"eggsfs/internal/backoff"
 )
 
 // Needs says what a fault requires, as bits.
@@ -118,7 +120,7 @@ func Run(ctx context.Context, t *Target, steps []Step, clock func() int64, under
 	begin := time.Now()
 	turns := map[string]chan struct{}{}
 	for _, s := range steps {
-		if !sleep(ctx, time.Until(begin.Add(s.At))) {
+		if !backoff.Sleep(ctx, time.Until(begin.Add(s.At))) {
 			break
 		}
 		class := kindNamed(s.Kind).class
@@ -151,15 +153,6 @@ func Run(ctx context.Context, t *Target, steps []Step, clock func() int64, under
 	return done, failed
 }
 
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // inject injects one fault and heals it after its time. It fails if the injection does.
 func (t *Target) inject(ctx context.Context, s Step, clock func() int64, under func() int,
 	say func(format string, a ...any),
@@ -183,7 +176,7 @@ func (t *Target) inject(ctx context.Context, s Step, clock func() int64, under f
 		in.Reaction, wrong = r.observe()
 	} else {
 		say("%s: %s for %s, %d operations under way", s.Kind, r.what, s.For.Round(100*time.Millisecond), under())
-		sleep(ctx, s.For)
+		backoff.Sleep(ctx, s.For)
 	}
 	if r.hold != nil {
 		r.hold()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/netns"
 )
@@ -122,7 +123,7 @@ func (t *Target) waitHealthy(ctx context.Context) error {
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
-		if !sleep(ctx, time.Second) {
+		if !backoff.Sleep(ctx, time.Second) {
 			return fmt.Errorf("nemesis: the cluster does not become healthy: %w", last)
 		}
 	}

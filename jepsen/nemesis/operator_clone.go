@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -90,7 +91,7 @@ func waitListening(ctx context.Context, n *cluster.Node) error {
 		if err == nil {
 			return conn.Close()
 		}
-		if !n.Running() || !sleep(ctx, pollEvery) {
+		if !n.Running() || !backoff.Sleep(ctx, pollEvery) {
 			return fmt.Errorf("nemesis: %s does not listen: %w: %s", n.Name(), err, n.LogTail())
 		}
 	}

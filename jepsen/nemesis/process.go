@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -94,10 +95,10 @@ func leaderStorm(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, 
 			}
 			if n, err := t.leader(g); err == nil {
 				n.Pause()
-				sleep(ctx, time.Second+time.Duration(rng.Int64N(int64(2*time.Second))))
+				backoff.Sleep(ctx, time.Second+time.Duration(rng.Int64N(int64(2*time.Second))))
 				n.Resume()
 			}
-			sleep(ctx, time.Duration(rng.Int64N(int64(500*time.Millisecond))))
+			backoff.Sleep(ctx, time.Duration(rng.Int64N(int64(500*time.Millisecond))))
 		}
 	})
 	return &activeFault{what: "leaders, one after the other", heal: func() error {

@@ -14,6 +14,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/check"
 	"eggsfs/jepsen/history"
 )
@@ -60,7 +61,7 @@ func (w *mirrorWriter) run(ctx, stop context.Context) error {
 			if err := w.step(ctx, change, next); err != nil {
 				return err
 			}
-			sleep(stop, time.Duration(w.rng.Float64()*2*float64(w.site.Pace)))
+			backoff.Sleep(stop, time.Duration(w.rng.Float64()*2*float64(w.site.Pace)))
 		}
 	}
 	return nil

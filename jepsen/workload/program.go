@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/check"
 	"eggsfs/jepsen/history"
 )
@@ -76,7 +77,7 @@ func (w *shared) progress(ctx context.Context, e *Env, step func(p *program) boo
 		limited, cancel := context.WithTimeout(ctx, progressLimit)
 		done := step(p)
 		for ; !done && limited.Err() == nil; done = step(p) {
-			sleep(limited, 50*time.Millisecond)
+			backoff.Sleep(limited, 50*time.Millisecond)
 		}
 		cancel()
 		p.exit()
@@ -230,7 +231,7 @@ func (p *program) rng() *rand.Rand {
 
 // pause sleeps for pauses times Env.Pace, on average.
 func (p *program) pause(ctx context.Context, pauses int) {
-	sleep(ctx, time.Duration(p.rng().Float64()*2*float64(pauses)*float64(p.e.Pace)))
+	backoff.Sleep(ctx, time.Duration(p.rng().Float64()*2*float64(pauses)*float64(p.e.Pace)))
 }
 
 // hold is the pause of a program that has a lock or an open file. It lasts until a fault that is about to hit the mount
@@ -246,13 +247,6 @@ func (p *program) hold(ctx context.Context, pauses int) {
 // once. It returns the number of that round.
 func (p *program) nextRound(ctx context.Context, pauses int) int64 {
 	period, now := int64(pauses)*int64(max(p.e.Pace, time.Millisecond)), p.e.Recorder.Now()
-	sleep(ctx, time.Duration(period-now%period))
+	backoff.Sleep(ctx, time.Duration(period-now%period))
 	return now/period + 1
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/check"
 	"eggsfs/jepsen/history"
 )
@@ -154,7 +155,7 @@ func (w *snapshots) Run(ctx context.Context, e *Env) {
 			}
 			jobs <- j
 		}
-		sleep(working, time.Duration(rng.Float64()*2*snapshotPauses*float64(e.Pace)))
+		backoff.Sleep(working, time.Duration(rng.Float64()*2*snapshotPauses*float64(e.Pace)))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggscsi/plugin"
+	"eggsfs/internal/backoff"
 )
 
 // lockCheckInterval is how soon work stops when its lock is in doubt. Another controller can take it 10 s later.
@@ -56,9 +57,7 @@ func (c *Controller) watchLocks(held context.Context, lost func()) {
 	noWait, cancel := context.WithCancel(held)
 	cancel()
 	for c.client.CheckLocks(noWait, c.records.dir) == nil {
-		select {
-		case <-time.After(lockCheckInterval):
-		case <-held.Done():
+		if !backoff.Sleep(held, lockCheckInterval) {
 			return
 		}
 	}

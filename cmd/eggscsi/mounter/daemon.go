@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"eggsfs/cmd/eggscsi/mounts"
+	"eggsfs/internal/durable"
 )
 
 // outputLimit is how long the output of a daemon is read after its exit. A child may have inherited the pipe.
@@ -53,11 +54,7 @@ func (d *daemon) spillDir() string     { return filepath.Join(d.cfg.SpillDir, d.
 
 // writeKey replaces the key file atomically. A running daemon reads it for its next connection.
 func (d *daemon) writeKey(key string) error {
-	temp := d.keyFile() + ".new"
-	if err := os.WriteFile(temp, []byte(key), 0o600); err != nil {
-		return err
-	}
-	if err := os.Rename(temp, d.keyFile()); err != nil {
+	if err := durable.Replace(d.keyFile(), []byte(key), nil); err != nil {
 		return err
 	}
 	d.Key = key

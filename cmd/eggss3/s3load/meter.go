@@ -1,13 +1,13 @@
 package main
 
 import (
-	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"eggsfs/internal/machine"
 )
 
 // result is the measurement of one action, as `eggs bench -o json` has it.
@@ -59,16 +59,10 @@ func (m *meter) result(action string) result {
 
 // cpuOf is the CPU time that processes have used so far, in seconds.
 func cpuOf(pids string) (total float64) {
-	for _, pid := range strings.Fields(pids) {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%s/stat", pid))
-		if err != nil {
-			continue
-		}
-		_, rest, _ := strings.Cut(string(text), ") ")
-		for _, f := range strings.Fields(rest)[11:13] { // user and system, in hundredths
-			n, _ := strconv.ParseFloat(f, 64)
-			total += n / 100
-		}
+	for text := range strings.FieldsSeq(pids) {
+		pid, _ := strconv.Atoi(text)
+		used, _ := machine.CPUTime(pid) // the process may have ended
+		total += used.Seconds()
 	}
 	return total
 }

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/fileattr"
 )
@@ -30,10 +31,8 @@ func (s *Store) MarkSecrets(ctx context.Context, log *slog.Logger) {
 		if errors.Is(err, eggs.Permission) {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, markRetry) {
 			return
-		case <-time.After(markRetry):
 		}
 	}
 }

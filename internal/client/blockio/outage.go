@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
@@ -203,12 +204,7 @@ func (o *Outage) retry(ctx context.Context, hope bool, cause error) bool {
 	}
 	o.c.rpc.Retrying(&o.wait, cause)
 	o.pause = min(max(2*o.pause, minOutagePause), maxOutagePause)
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(o.pause):
-		return true
-	}
+	return backoff.Sleep(ctx, o.pause)
 }
 
 // mayReturn reports whether a disk that is not served is worth waiting for. facts is nil if they are not known yet.

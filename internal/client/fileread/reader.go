@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/client/flow"
 	"eggsfs/internal/client/rpc"
@@ -270,10 +271,8 @@ func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 		if !whole.IsZero() && min(time.Since(whole), time.Since(unreachable)) > blockio.GoneAfter {
 			return final
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return final
-		case <-time.After(pause):
 		}
 		pause = min(2*pause, time.Second)
 	}

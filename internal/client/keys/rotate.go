@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/progress"
@@ -215,10 +216,8 @@ func retryUntil(ctx context.Context, until time.Time, do func() error) error {
 		if err == nil || !rpc.Retryable(eggs.KindOf(err)) || time.Now().After(until) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, keyPause) {
 			return ctx.Err()
-		case <-time.After(keyPause):
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/display"
 	"eggsfs/internal/progress"
@@ -73,9 +74,7 @@ func (w *Writer) drain(ctx context.Context) (Unflushed, error) {
 			if err != nil || len(byShard[shard]) == 0 || !time.Now().Before(end) {
 				return err
 			}
-			select {
-			case <-time.After(drainPoll):
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, drainPoll) {
 				return rpc.TimeoutError(ctx, false, &UnflushedError{byShard[shard]})
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
@@ -19,7 +20,7 @@ const (
 
 // tickLoop runs while the table has entries.
 func (t *Table) tickLoop() {
-	for sleep(t.ctx, tickEvery) && t.tick() {
+	for backoff.Sleep(t.ctx, tickEvery) && t.tick() {
 	}
 }
 
@@ -198,7 +199,7 @@ func (t *Table) watch(shard eggs.ShardID) {
 			err = conn.Stream(t.ctx, wire.MethodWatchRecalls, &wire.WatchRecalls{Holder: uint64(t.cfg.ID)}, t.receive)
 		}
 		t.cfg.Logger.Debug("no recalls of registrations from this node", "node", node, "err", err)
-		sleep(t.ctx, streamRetry)
+		backoff.Sleep(t.ctx, streamRetry)
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		delete(t.streams, node)

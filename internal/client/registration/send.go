@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
@@ -106,21 +107,9 @@ func (t *Table) query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswe
 			ans, _ := msg.(*wire.ShardAnswer)
 			return ans, err
 		}
-		if !sleep(ctx, pause) {
+		if !backoff.Sleep(ctx, pause) {
 			return nil, rpc.TimeoutError(ctx, false, err)
 		}
-	}
-}
-
-// sleep reports false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 
@@ -275,7 +264,7 @@ func (t *Table) sendCreate(d *directory) {
 	switch {
 	case err == nil:
 	case t.makesRoom(d, err):
-		_ = t.unlocked(func() error { sleep(t.ctx, maxPause); return nil })
+		_ = t.unlocked(func() error { backoff.Sleep(t.ctx, maxPause); return nil })
 	default:
 		for c := range d.claims {
 			if c.held() {
@@ -417,7 +406,7 @@ func (t *Table) backOff(d *directory, refusal error) {
 	d.paused, d.pause, d.refusal = true, min(max(2*d.pause, minPause), maxPause), refusal
 	pause := d.pause
 	t.cfg.RPC.Go(func() {
-		if sleep(t.ctx, pause) {
+		if backoff.Sleep(t.ctx, pause) {
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			d.paused = false

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
@@ -88,10 +89,8 @@ func (c *Client) awaitSuccessor(ctx context.Context, g eggs.GroupID, node eggs.N
 		if term > routedIn && leader != 0 && leader != node && moved.Idle() >= successorAfter {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, maxBackoff) {
 			return
-		case <-time.After(maxBackoff):
 		}
 	}
 }

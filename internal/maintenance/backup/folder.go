@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/durable"
 )
 
 // File is a backup in a folder. Only its header was read.
@@ -112,7 +113,7 @@ func WriteFile(path, temp string, write func(io.Writer) error) error {
 	if err := os.Rename(temp, path); err != nil {
 		return err
 	}
-	return syncName(path)
+	return durable.SyncDir(filepath.Dir(path))
 }
 
 // makeDir durably creates a directory that only its owner can enter, unless it exists.
@@ -120,15 +121,5 @@ func makeDir(path string) error {
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return syncName(path)
-}
-
-// syncName syncs the directory that contains path.
-func syncName(path string) error {
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
+	return durable.SyncDir(filepath.Dir(path))
 }

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/durable"
 	"eggsfs/wire"
 )
 
@@ -121,15 +121,11 @@ func (k *check) saveCheckpoint() error {
 	for _, f := range k.report.Faults {
 		k.state.About = append(k.state.About, f.about)
 	}
-	f, err := os.CreateTemp(filepath.Dir(k.cfg.Checkpoint), ".eggs-fsck-")
-	if err != nil {
-		return k.checkpointError(eggs.IO, err)
-	}
-	if err = errors.Join(json.NewEncoder(f).Encode(k.state), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), k.cfg.Checkpoint)
+	text, err := json.Marshal(k.state)
+	if err == nil {
+		err = durable.Replace(k.cfg.Checkpoint, append(text, '\n'), nil)
 	}
 	if err != nil {
-		os.Remove(f.Name())
 		return k.checkpointError(eggs.IO, err)
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/base64"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,11 +11,13 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"unicode/utf16"
 
 	"golang.org/x/sys/unix"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/durable"
 )
 
 // Text is the content of a key file. It is the secret: it goes nowhere else.
@@ -45,8 +46,12 @@ func ParseKey(text []byte) (*Key, error) {
 	bad := func(line int, what string) error {
 		return eggs.E("auth.ParseKey", eggs.Corrupt, fmt.Sprintf("line %d: %s", line, what))
 	}
+	text, err := PlainText(text)
+	if err != nil {
+		return nil, eggs.E("auth.ParseKey", eggs.Corrupt, err.Error())
+	}
 	var secrets, old []*secret
-	in := bufio.NewScanner(bytes.NewReader(PlainText(text)))
+	in := bufio.NewScanner(bytes.NewReader(text))
 	for n := 1; in.Scan(); n++ {
 		f := strings.Fields(in.Text())
 		if len(f) == 0 || f[0] != oldMagic && f[0][0] == '#' {
@@ -99,27 +104,14 @@ func parseSecret(f []string) (*secret, string) {
 	return s, ""
 }
 
-// PlainText returns a text as UTF-8 without a byte-order mark. Editors and shells of Windows save UTF-16, or
-// such a mark. A key file begins with an ASCII character, by which UTF-16 without a mark is recognized.
-func PlainText(b []byte) []byte {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(b, []byte{0xef, 0xbb, 0xbf}):
-		return b[3:]
-	case len(b) < 2:
-		return b
-	case b[0] == 0xff && b[1] == 0xfe, b[0] != 0 && b[1] == 0:
-		order = binary.LittleEndian
-	case b[0] == 0xfe && b[1] == 0xff, b[0] == 0 && b[1] != 0:
-		order = binary.BigEndian
-	default:
-		return b
+// PlainText returns a text as UTF-8 without a byte-order mark. Editors and shells of Windows save such a mark, with
+// UTF-8 or UTF-16.
+func PlainText(b []byte) ([]byte, error) {
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), b)
+	if err != nil || bytes.IndexByte(text, 0) >= 0 {
+		return nil, errors.New("it can't be decoded: save it as UTF-8, or as UTF-16 with a byte-order mark")
 	}
-	var units []uint16
-	for ; len(b) >= 2; b = b[2:] {
-		units = append(units, order.Uint16(b))
-	}
-	return []byte(strings.TrimPrefix(string(utf16.Decode(units)), "\ufeff"))
+	return text, nil
 }
 
 // LoadKey reads a key file. It fails with Kind NotExist when there is none,
@@ -206,7 +198,7 @@ func (k *Key) Create(path string) error {
 	_, err = f.Write(k.Text())
 	err = errors.Join(err, f.Sync(), f.Close())
 	if err == nil {
-		err = syncDir(filepath.Dir(path))
+		err = durable.SyncDir(filepath.Dir(path))
 	}
 	if err != nil {
 		return fail(eggs.IO, errors.Join(err, os.Remove(path)))
@@ -236,30 +228,20 @@ func (k *Key) Save(path string) (err error) {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(at), "."+filepath.Base(at)+".")
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+	created := false
+	err = durable.Replace(at, k.Text(), func(f *os.File) error {
+		created = true
+		owner := is.Sys().(*syscall.Stat_t)
+		if err := f.Chown(int(owner.Uid), int(owner.Gid)); err != nil {
+			return err
+		}
+		return f.Chmod(is.Mode().Perm())
+	})
+	isRefused := errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
+	if isRefused && !created {
 		return overwrite(at, k.Text(), int(is.Size()))
 	}
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // unless it has got the other name
-	if owner, ok := is.Sys().(*syscall.Stat_t); ok {
-		err = f.Chown(int(owner.Uid), int(owner.Gid))
-	}
-	if err == nil {
-		err = f.Chmod(is.Mode().Perm())
-	}
-	if err == nil {
-		_, err = f.Write(k.Text())
-	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err = os.Rename(f.Name(), at); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(at))
+	return err
 }
 
 // overwrite writes text over the size bytes of a file, at once. What the old text is longer becomes empty lines.
@@ -273,13 +255,4 @@ func overwrite(path string, text []byte, size int) error {
 	}
 	_, err = f.WriteAt(text, 0)
 	return errors.Join(err, f.Sync(), f.Close())
-}
-
-// syncDir makes a directory's entries durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

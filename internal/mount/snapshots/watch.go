@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 )
 
 // watcher notices the removal of snapshots that are in use. A poll takes one request, unless some snapshot of the
@@ -94,10 +95,8 @@ func (w *watcher) record(id ID, poll client.SnapshotPoll) {
 
 func (w *watcher) pollLoop() {
 	for {
-		select {
-		case <-w.ctx.Done():
+		if !backoff.Sleep(w.ctx, w.interval) {
 			return
-		case <-time.After(w.interval):
 		}
 		due, more := w.due()
 		if !more {

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/setid"
@@ -54,7 +55,7 @@ func (fs *FS) changeCurrent(node, id eggs.InodeID, change attrChange) (eggs.Inod
 		if err != nil {
 			return id, err
 		}
-		if (sealed || next == 0) && !fs.sleep(sealPause) {
+		if (sealed || next == 0) && !backoff.Sleep(fs.ctx, sealPause) {
 			break
 		}
 		if next == 0 {

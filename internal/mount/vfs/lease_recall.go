@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/leasing"
@@ -44,7 +45,7 @@ func (h leaseHolder) Announce() {
 	err := f.announceNow()
 	f.io.Unlock()
 	for isOutage(err) {
-		if !f.fs.sleep(announcePause) {
+		if !backoff.Sleep(f.fs.ctx, announcePause) {
 			return
 		}
 		err = f.announceAgain()

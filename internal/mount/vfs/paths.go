@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/mount/nodes"
 )
@@ -196,7 +197,7 @@ func (w *walk) addMoved(dir eggs.InodeID) (known bool) {
 // kernel's cache. If that takes too long, the next change is refused as well.
 func (p *pathCheck) refuseWalk(ctx context.Context, w *walk, dirs ...eggs.InodeID) error {
 	for limit := time.Now().Add(maxExpiryWait); w.last.Last && time.Now().Before(w.expiry); {
-		if w.expiry.After(limit) || !p.fs.sleep(time.Until(w.expiry)) {
+		if w.expiry.After(limit) || !backoff.Sleep(p.fs.ctx, time.Until(w.expiry)) {
 			return p.refuse(w.thread, dirs[0], nil)
 		}
 		if err := p.ascendAll(ctx, w, dirs); err != nil { // the next try must know of moves during the wait

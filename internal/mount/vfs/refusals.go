@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/nodes"
 )
@@ -143,7 +144,7 @@ func (t *refusals) lookup(ctx context.Context, c Caller, at dentry) (client.Entr
 		case !hold.Reserved && !(hold.Locked && now.byLock):
 			t.forget(refusalKey{at, c.UID}, r)
 			return e, nil, err
-		case time.Since(now.at) >= publishGrace || !fs.sleep(holderTick):
+		case time.Since(now.at) >= publishGrace || !backoff.Sleep(fs.ctx, holderTick):
 			f, err := t.placeholderOf(ctx, r, at, createOptions(c, now.mode))
 			return e, f, err
 		}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 )
 
 const (
@@ -86,7 +87,7 @@ func (fs *FS) Shutdown(drain func() <-chan struct{}) error {
 // cancelWhenStalled cancels all operations once no upload has made progress for the limit, counted from now.
 func (fs *FS) cancelWhenStalled(limit time.Duration) {
 	defer fs.cancel()
-	for wait := limit; fs.sleep(wait); {
+	for wait := limit; backoff.Sleep(fs.ctx, wait); {
 		wait = limit - fs.client.UploadIdle()
 		if wait <= 0 {
 			return

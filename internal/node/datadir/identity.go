@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/durable"
 	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/node/probe"
 	"eggsfs/wire"
@@ -152,7 +153,7 @@ func (id *Identity) Save(data string) error {
 	if err != nil {
 		return err
 	}
-	return writeDurably(identityPath(data), append(b, '\n'), 0o600)
+	return writeDurably(identityPath(data), append(b, '\n'))
 }
 
 // NodeID returns Node as a number.
@@ -175,38 +176,12 @@ func (id *Identity) Advertised() string {
 	return cmp.Or(id.Advertise, id.Listen)
 }
 
-// writeDurably replaces a file. After a crash the file has either the old or the new content.
-func writeDurably(path string, b []byte, mode os.FileMode) error {
-	tmp := path + ".new"
-	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, mode)
-	if err == nil {
-		_, err = f.Write(b)
-		if err == nil {
-			err = f.Sync()
-		}
-		if cerr := f.Close(); err == nil {
-			err = cerr
-		}
-	}
-	if err == nil {
-		err = os.Rename(tmp, path)
-	}
-	if err == nil {
-		err = syncDir(filepath.Dir(path))
-	}
-	if err != nil {
+// writeDurably replaces a private file. After a crash the file has either the old or the new content.
+func writeDurably(path string, b []byte) error {
+	if err := durable.Replace(path, b, nil); err != nil {
 		return &eggs.Error{Op: "node.Write", Name: path, Kind: eggs.IO, Err: err}
 	}
 	return nil
-}
-
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }
 
 // NewID returns a random id that is not 0.

@@ -67,7 +67,7 @@ func (s Setup) CopyKey(id *Identity) error {
 	if source.Err != nil {
 		return source.Err
 	}
-	if err := writeDurably(id.KeyFile, source.Key.Text(), 0o600); err != nil {
+	if err := writeDurably(id.KeyFile, source.Key.Text()); err != nil {
 		return err
 	}
 	s.Event("info", fmt.Sprintf("copied the cluster key from %s to %s", source.Path, id.KeyFile))

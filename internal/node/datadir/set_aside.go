@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/durable"
 )
 
 // metadataFiles are what makes a data directory that of one node. node.json is first: a node refuses to start with
@@ -50,7 +51,7 @@ func SetAside(data, name string) (moved []string, err error) {
 			return fail(eggs.IO, err)
 		}
 	}
-	if err := errors.Join(syncDir(target), syncDir(data)); err != nil {
+	if err := errors.Join(durable.SyncDir(target), durable.SyncDir(data)); err != nil {
 		return fail(eggs.IO, err)
 	}
 	return moved, nil

@@ -66,7 +66,8 @@ func TestFailedWrite(t *testing.T) {
 	data := t.TempDir()
 	d, err := openDataDir(t, config.Config{Data: data, BlockServices: 1})
 	require.NoError(t, err)
-	before, obstacle := d.Identity(), identityPath(data)+".new"
+	before, obstacle := d.Identity(), identityPath(data)
+	require.NoError(t, os.Remove(obstacle))
 	require.NoError(t, os.Mkdir(obstacle, 0o700))
 	if _, err := d.AdvanceEpoch(0); err == nil || d.Identity().Epoch != 0 {
 		t.Errorf("epoch %d after %v", d.Identity().Epoch, err)

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"strconv"
-	"strings"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -38,11 +36,15 @@ func KernelCounters(conn net.Conn) (Counters, error) {
 	if err := cmp.Or(closed, err); err != nil {
 		return Counters{}, fmt.Errorf("reading TCP_INFO: %w", err)
 	}
-	table, err := os.ReadFile("/proc/self/net/dev")
+	self, err := procfs.Self()
 	if err != nil {
 		return Counters{}, err
 	}
-	c := interfaceBytes(string(table), interfaceOf(tcp.LocalAddr().(*net.TCPAddr).IP))
+	table, err := self.NetDev()
+	if err != nil {
+		return Counters{}, err
+	}
+	c := interfaceBytes(table, interfaceOf(tcp.LocalAddr().(*net.TCPAddr).IP))
 	c.Retransmitted = uint64(info.Total_retrans)
 	return c, nil
 }
@@ -62,19 +64,13 @@ func interfaceOf(ip net.IP) string {
 	return ""
 }
 
-// interfaceBytes finds an interface in the text of /proc/net/dev. For "" it adds up all but loopback.
-func interfaceBytes(table, want string) (c Counters) {
-	const receivedColumn, sentColumn = 0, 8
-	for line := range strings.Lines(table) {
-		name, rest, _ := strings.Cut(strings.TrimSpace(line), ":")
-		columns := strings.Fields(rest)
-		if len(columns) <= sentColumn || name == "lo" || name != cmp.Or(want, name) {
-			continue
+// interfaceBytes returns the traffic of an interface. For "" it adds up all but loopback.
+func interfaceBytes(table procfs.NetDev, want string) (c Counters) {
+	for name, traffic := range table {
+		if name != "lo" && name == cmp.Or(want, name) {
+			c.Received += traffic.RxBytes
+			c.Sent += traffic.TxBytes
 		}
-		received, _ := strconv.ParseUint(columns[receivedColumn], 10, 64)
-		sent, _ := strconv.ParseUint(columns[sentColumn], 10, 64)
-		c.Received += received
-		c.Sent += sent
 	}
 	return c
 }

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
@@ -412,10 +413,8 @@ func (p *placer) askLeader(ctx context.Context, group uint32, member uint64, cha
 		default:
 			return err // nil included
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, placePause) {
 			return err
-		case <-time.After(placePause):
 		}
 	}
 }

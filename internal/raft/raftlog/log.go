@@ -20,6 +20,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/durable"
 )
 
 // Limits of the log file.
@@ -227,7 +228,7 @@ func (l *Log) create() error {
 		err = os.Rename(fresh, l.path)
 	}
 	if err == nil {
-		err = syncDir(filepath.Dir(l.path))
+		err = durable.SyncDir(filepath.Dir(l.path))
 	}
 	if err != nil {
 		return l.fault(opOpen, err)
@@ -340,13 +341,4 @@ func (l *Log) fail(op string, err error) error {
 	l.log.Error("raft log failed", "err", err)
 	l.options.Fatal(err)
 	return err
-}
-
-// syncDir makes names in a directory durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

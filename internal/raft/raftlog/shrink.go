@@ -8,6 +8,8 @@ import (
 	"syscall"
 
 	"go.etcd.io/bbolt"
+
+	"eggsfs/internal/durable"
 )
 
 const (
@@ -42,7 +44,7 @@ func (l *Log) shrink(used, size int64) error {
 		err = os.Rename(fresh, l.path)
 	}
 	if err == nil && !l.options.NoSync {
-		err = syncDir(filepath.Dir(l.path))
+		err = durable.SyncDir(filepath.Dir(l.path))
 	}
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		l.log.Warn("not enough free space to compact the log file", "bytes", size, "used", used)

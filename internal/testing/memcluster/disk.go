@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/model/erasure"
 )
 
@@ -175,10 +176,7 @@ func (d *Disk) wait() {
 	if by == 0 {
 		return
 	}
-	select {
-	case <-time.After(by):
-	case <-d.w.ctx.Done():
-	}
+	backoff.Sleep(d.w.ctx, by)
 }
 
 // Discard has the disk acknowledge blocks without checking or storing them, so that they take no memory.

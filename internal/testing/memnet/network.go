@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"eggsfs/internal/backoff"
 )
 
 // Path is the condition of one direction between two hosts.
@@ -287,9 +289,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	name := fmt.Sprint(h.IP, " ", addr, " ", n.dials[hosts{h.IP, addr}])
 	n.mu.Unlock()
 	there, back := newStream(n, name, h.IP, to), newStream(n, name+" back", to, h.IP)
-	select {
-	case <-time.After(there.delay() + back.delay()):
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, there.delay()+back.delay()) {
 		return fail(ctx.Err())
 	}
 	n.mu.Lock()

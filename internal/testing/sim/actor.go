@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/wire"
 )
 
@@ -88,7 +89,7 @@ func (c *actor) think() bool {
 	} else if c.w.seed.hasSnapshots() {
 		d *= 30
 	}
-	return sleep(c.w.ctx, d)
+	return backoff.Sleep(c.w.ctx, d)
 }
 
 // checkError ends the run when an operation fails with a kind that no caller should ever get.

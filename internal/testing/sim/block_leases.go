@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -24,7 +25,7 @@ func (w *writer) writeLeased() *file {
 	if c.to(4) > 0 {
 		defer c.endBlockLease(shard, certs[0].Block, 1<<slots-2)
 	}
-	if c.to(6) == 0 && !sleep(c.w.ctx, c.w.seed.between(0, 5*time.Second, 'b', c.next())) {
+	if c.to(6) == 0 && !backoff.Sleep(c.w.ctx, c.w.seed.between(0, 5*time.Second, 'b', c.next())) {
 		return nil
 	}
 	for _, cert := range certs {

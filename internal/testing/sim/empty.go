@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -27,7 +28,7 @@ const emptyInterval = 20 * time.Minute
 // awaitCollection fails unless list is empty within a day.
 func (w *World) awaitCollection(c *actor, list func() []string) {
 	for range 24 {
-		if !sleep(w.ctx, time.Hour) {
+		if !backoff.Sleep(w.ctx, time.Hour) {
 			return
 		}
 		for _, g := range w.all() { // a group's time advances only with entries

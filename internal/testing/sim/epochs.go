@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/wire"
 )
 
@@ -61,7 +62,7 @@ func (s shardRouter) epochStep(ctx context.Context, r *wire.ShardRequest) (*wire
 	if troubled && late {
 		delay := w.seed.between(60*time.Millisecond, 160*time.Millisecond, name, 2)
 		w.changeSoon(shard, delay-10*time.Millisecond, name)
-		sleep(ctx, delay)
+		backoff.Sleep(ctx, delay)
 	}
 	if w.faultsOn() && w.seed.one(150, name, 3) {
 		w.depose(eggs.CDCGroup, name)
@@ -72,7 +73,7 @@ func (s shardRouter) epochStep(ctx context.Context, r *wire.ShardRequest) (*wire
 			w.depose(shard.Group(), name)
 			w.changeSoon(shard, w.seed.between(0, 20*time.Millisecond, name, 5), name+1)
 		}
-		if err == nil || w.over() || !sleep(ctx, w.seed.between(pause/2, pause, name, 6)) {
+		if err == nil || w.over() || !backoff.Sleep(ctx, w.seed.between(pause/2, pause, name, 6)) {
 			reply, _ := m.(*wire.ShardReply)
 			return reply, err
 		}

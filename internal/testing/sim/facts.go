@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/wire"
 )
 
@@ -37,7 +38,7 @@ const (
 func (c *actor) retireDisks() {
 	var d *disk
 	for _, mask := range []uint32{diskDrains, diskRetired} {
-		if !sleep(c.w.ctx, c.w.seed.between(0, 4*time.Second, 'D', c.next())) {
+		if !backoff.Sleep(c.w.ctx, c.w.seed.between(0, 4*time.Second, 'D', c.next())) {
 			return
 		}
 		d = pick(c.stream, c.w.disks)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/wire"
 )
 
@@ -66,7 +67,7 @@ func (c *actor) write() *file {
 		if !w.span() {
 			return nil // the collector removes what is left
 		}
-		if w.short && c.to(3) == 0 && !sleep(c.w.ctx, c.w.seed.between(0, 2*shortLife, 'l', c.next())) {
+		if w.short && c.to(3) == 0 && !backoff.Sleep(c.w.ctx, c.w.seed.between(0, 2*shortLife, 'l', c.next())) {
 			return nil
 		}
 	}

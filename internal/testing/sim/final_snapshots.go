@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/raftshard"
 )
 
@@ -18,7 +19,7 @@ func (w *World) outliveTree() {
 		n.startMaintenanceEvery(emptyInterval, false)
 		defer n.stopMaintenance()
 	}
-	sleep(w.ctx, 2*emptyInterval)
+	backoff.Sleep(w.ctx, 2*emptyInterval)
 	remove := func(call *snapshotCall) {
 		if err := c.RemoveSnapshot(w.ctx, w.named(call)); err != nil && !w.over() {
 			w.fault(41, "the snapshot %s can't be removed: %v", call.name, err)

@@ -273,15 +273,3 @@ func printKey(k []byte) string {
 	}
 	return fmt.Sprintf("%q %x", k[0], k[1:])
 }
-
-// sleep waits, and reports false if ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -94,7 +95,7 @@ func (w *World) holderSends(ctx context.Context, name uint64, req wire.Message) 
 		answer, err = w.send(ctx, message{name, groupOf(req), req})
 	}
 	if w.faultsOn() && !writesBehind(name) && w.seed.one(30, event, 1) {
-		sleep(ctx, w.seed.between(time.Millisecond, 400*time.Millisecond, event, 2))
+		backoff.Sleep(ctx, w.seed.between(time.Millisecond, 400*time.Millisecond, event, 2))
 	}
 	w.awake(name, event+1)
 	return answer, err

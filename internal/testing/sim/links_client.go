@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/wire"
 )
 
@@ -214,7 +215,7 @@ func (c *actor) linkWhileRemoving(n *linkName) {
 	delay, to := time.Duration(c.next()%uint64(30*time.Millisecond)), c.placeOutside(n.dir.Shard())
 	var removal sync.WaitGroup
 	removal.Go(func() {
-		sleep(c.w.ctx, delay)
+		backoff.Sleep(c.w.ctx, delay)
 		c.w.beginChange(n)
 		c.noteRemoval(n, "unlink", c.Unlink(c.w.ctx, n.dir, n.name, 0))
 	})

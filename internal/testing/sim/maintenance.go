@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/blocks"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/repair"
@@ -81,7 +82,7 @@ func (n *node) stopMaintenance() {
 // inTurn sends one change at a time to each group. Concurrent requests are sent at different instants, which depend on
 // the request, so the seed decides their order.
 func (k *maintenance) inTurn(ctx context.Context, g eggs.GroupID, what wire.Message, do func()) error {
-	if !sleep(ctx, k.w.seed.between(1, 5*time.Millisecond, 'k', uint64(g), sumOf(what))) {
+	if !backoff.Sleep(ctx, k.w.seed.between(1, 5*time.Millisecond, 'k', uint64(g), sumOf(what))) {
 		return &eggs.Error{Op: "sim.Shard", Kind: eggs.Canceled, Err: ctx.Err()}
 	}
 	k.mu.Lock()
@@ -126,7 +127,7 @@ func (k *maintenance) QueryCDC(ctx context.Context, q *wire.CdcQuery) (*wire.Cdc
 	answer, err := k.actor.QueryCDC(ctx, q)
 	name := k.w.seed.of('C', k.id, uint64(k.w.now()))
 	if answer.GetCatalog() != nil && k.w.faultsOn() && k.w.seed.one(3, name) {
-		sleep(ctx, k.w.seed.between(0, 1500*time.Millisecond, name, 1))
+		backoff.Sleep(ctx, k.w.seed.between(0, 1500*time.Millisecond, name, 1))
 	}
 	return answer, err
 }

@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/check"
 	"eggsfs/jepsen/history"
 	"eggsfs/wire"
@@ -22,7 +23,7 @@ func (c *actor) namesClient(dir eggs.InodeID, changes int) {
 			continue
 		}
 		for range c.to(6) {
-			sleep(c.w.ctx, time.Duration(c.next()%uint64(4*time.Millisecond)))
+			backoff.Sleep(c.w.ctx, time.Duration(c.next()%uint64(4*time.Millisecond)))
 			c.w.awake(c.id, c.next())
 			c.operation(dir, c.lookName)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 )
 
 // nemesis deposes leaders, crashes nodes and skews clocks until ctx ends.
@@ -17,7 +18,7 @@ func (w *World) nemesis(ctx context.Context) {
 	if w.seed.hasSnapshots() { // an epoch needs all leaders at once
 		longest <<= 2 + w.seed.of('N')%3
 	}
-	for sleep(ctx, w.seed.between(time.Millisecond, longest, 'N', s.next())) {
+	for backoff.Sleep(ctx, w.seed.between(time.Millisecond, longest, 'N', s.next())) {
 		groups := w.all()
 		g := groups[s.to(len(groups))]
 		switch s.to(6) {
@@ -50,7 +51,7 @@ func (w *World) nemesis(ctx context.Context) {
 			node.crash()
 			down := w.seed.between(time.Millisecond, 3*time.Second, 'd', s.next())
 			repairs.Go(func() {
-				sleep(ctx, down)
+				backoff.Sleep(ctx, down)
 				node.restart()
 			})
 		default:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -55,7 +56,7 @@ func deliver[T any](ctx context.Context, w *World, name uint64, do func() (T, er
 	var none T
 	// A caller that gives up at this instant sends nothing. The end of a context may reach a derived context through a
 	// goroutine, so ctx.Err is reliable only after all goroutines have run.
-	if !sleep(ctx, time.Nanosecond) {
+	if !backoff.Sleep(ctx, time.Nanosecond) {
 		return none, eggs.E("sim.Send", eggs.Canceled, "")
 	}
 	f := w.delivery(name)
@@ -63,7 +64,7 @@ func deliver[T any](ctx context.Context, w *World, name uint64, do func() (T, er
 		f = delivery{outward: f.outward % time.Millisecond, backward: f.backward}
 	}
 	if f.refused {
-		if !sleep(ctx, f.outward+f.backward) {
+		if !backoff.Sleep(ctx, f.outward+f.backward) {
 			return none, indeterminate("the caller gave up")
 		}
 		return none, eggs.E("sim.Send", eggs.Unavailable, "the connection was refused")
@@ -83,12 +84,12 @@ func deliver[T any](ctx context.Context, w *World, name uint64, do func() (T, er
 		time.AfterFunc(f.outward+f.repeatAfter, func() { _, _ = do() })
 	}
 	if f.timeout > 0 {
-		sleep(ctx, f.timeout)
+		backoff.Sleep(ctx, f.timeout)
 		return none, indeterminate("the connection was lost")
 	}
 	select {
 	case a := <-answers:
-		if sleep(ctx, f.backward) {
+		if backoff.Sleep(ctx, f.backward) {
 			return a.it, a.err
 		}
 	case <-ctx.Done():

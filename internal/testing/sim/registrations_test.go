@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
@@ -81,7 +82,7 @@ func (x *lockTest) run() {
 	nemesis.Wait()
 
 	w.faultsOff.Store(true)
-	sleep(w.ctx, 2*quiesceTime) // late requests arrive, and what they leave becomes overdue
+	backoff.Sleep(w.ctx, 2*quiesceTime) // late requests arrive, and what they leave becomes overdue
 	if err := c.Rmdir(w.ctx, eggs.Root, "d"); err != nil && !w.over() {
 		w.fault(51, "the directory can't be removed: %v", err)
 	}
@@ -92,7 +93,7 @@ func (x *lockTest) run() {
 // take longer than a client is trusted.
 func (x *lockTest) changeLeaders(ctx context.Context) {
 	s, g := x.w.seed, x.w.group(x.dir.Shard().Group())
-	for n := uint64(0); sleep(ctx, s.between(time.Second, 150*time.Second, 'N', n)); n++ {
+	for n := uint64(0); backoff.Sleep(ctx, s.between(time.Second, 150*time.Second, 'N', n)); n++ {
 		gap := s.between(time.Millisecond, time.Second, 'e', n)
 		if s.one(4, 'E', n) {
 			gap *= 60
@@ -128,7 +129,7 @@ var wholeFile = &wire.NameLocks{Name: "lock", Ranges: []*wire.LockRange{{End: ma
 
 // turn registers, tries to get the lock, holds it for a while, and unregisters or dies.
 func (l *locker) turn() {
-	sleep(l.w.ctx, time.Duration(l.next()%uint64(40*time.Second)))
+	backoff.Sleep(l.w.ctx, time.Duration(l.next()%uint64(40*time.Second)))
 	l.number++
 	sent := l.w.now()
 	res, ok := l.do(&wire.Verb{Verb: &wire.Verb_Register{Register: &wire.Register{
@@ -137,9 +138,9 @@ func (l *locker) turn() {
 	l.delegated, l.until = res.GetRegistered().GetDelegated(), sent+wire.RegistrationTrust
 	if ok && l.acquire() {
 		for n := l.to(4); n >= 0 && l.hold(); n-- {
-			sleep(l.w.ctx, time.Duration(l.next()%uint64(wire.HeartbeatInterval)))
+			backoff.Sleep(l.w.ctx, time.Duration(l.next()%uint64(wire.HeartbeatInterval)))
 			if l.to(5) == 0 { // it stalls
-				sleep(l.w.ctx, 20*time.Second+time.Duration(l.next()%uint64(30*time.Second)))
+				backoff.Sleep(l.w.ctx, 20*time.Second+time.Duration(l.next()%uint64(30*time.Second)))
 			}
 			if !l.heartbeat() {
 				break
@@ -170,7 +171,7 @@ func (l *locker) acquire() bool {
 		if !ok || res.GetLocksSet().GetConflict() == nil {
 			return ok
 		}
-		if !sleep(l.w.ctx, 2*time.Second) || !l.heartbeat() {
+		if !backoff.Sleep(l.w.ctx, 2*time.Second) || !l.heartbeat() {
 			break
 		}
 	}

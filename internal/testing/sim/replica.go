@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/cdc"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/raftshard"
 )
@@ -144,7 +145,7 @@ func (r *replica) Read(ctx context.Context) (statestore.View, error) {
 			return nil, eggs.E("sim.Read", eggs.Unavailable, "the caller gave up")
 		}
 	}
-	if !sleep(ctx, g.w.seed.between(20*time.Microsecond, 600*time.Microsecond, name, 1)) {
+	if !backoff.Sleep(ctx, g.w.seed.between(20*time.Microsecond, 600*time.Microsecond, name, 1)) {
 		return nil, eggs.E("sim.Read", eggs.Unavailable, "the caller gave up")
 	}
 	g.mu.Lock()

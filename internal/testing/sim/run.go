@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/jepsen/check"
 	"eggsfs/jepsen/history"
 	"eggsfs/wire"
@@ -173,7 +174,7 @@ func (w *World) runClients(by clientCounts) {
 	}
 	others.Go(func() { w.nemesis(ctx) })
 	others.Go(func() {
-		for n := uint64(0); sleep(ctx, w.seed.between(400*time.Millisecond, 4*time.Second, 'I', n)); n++ {
+		for n := uint64(0); backoff.Sleep(ctx, w.seed.between(400*time.Millisecond, 4*time.Second, 'I', n)); n++ {
 			w.inspect()
 		}
 	})
@@ -190,18 +191,18 @@ func (w *World) quiesce() {
 		n.restart()
 		n.stopMaintenance()
 	}
-	sleep(w.ctx, quiesceTime)
+	backoff.Sleep(w.ctx, quiesceTime)
 	w.inspect() // this brings all replicas up to date: each node then knows which disks are leaving
 
 	// The background work restarts and scans everything once more, now that nothing changes.
 	for _, n := range w.nodes {
 		n.startMaintenance()
 	}
-	sleep(w.ctx, 15*maintenanceInterval)
+	backoff.Sleep(w.ctx, 15*maintenanceInterval)
 	for _, n := range w.nodes {
 		n.stopMaintenance()
 	}
-	sleep(w.ctx, serverTimeout)
+	backoff.Sleep(w.ctx, serverTimeout)
 	if w.inspect(); !w.over() {
 		w.checkFinal()
 	}

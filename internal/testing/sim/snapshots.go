@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/model/lease"
 )
 
@@ -105,7 +106,7 @@ func (w *World) startSnapshotClients(ctx context.Context, all *sync.WaitGroup) {
 	all.Go(func() {
 		defer reader.Close()
 		views := map[*snapshotCall]client.API{} // each remembers when it has last seen its snapshot listed
-		for sleep(ctx, w.seed.between(0, time.Second, 'R', reader.next())) {
+		for backoff.Sleep(ctx, w.seed.between(0, time.Second, 'R', reader.next())) {
 			calls := w.createdSnapshots()
 			if len(calls) == 0 {
 				continue
@@ -123,7 +124,7 @@ func (w *World) startSnapshotClients(ctx context.Context, all *sync.WaitGroup) {
 // clients often share an epoch.
 func (c *actor) snapshotsClient(ctx context.Context) {
 	var mine []*snapshotCall
-	for sleep(ctx, c.w.seed.between(0, 1500*time.Millisecond, 'S', c.next())) {
+	for backoff.Sleep(ctx, c.w.seed.between(0, 1500*time.Millisecond, 'S', c.next())) {
 		if len(mine) > 0 && c.to(3) == 0 {
 			i := c.to(len(mine))
 			c.removeWhileReading(mine[i])

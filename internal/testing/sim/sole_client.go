@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/model/lease"
 	"eggsfs/jepsen/check"
 )
@@ -180,7 +181,7 @@ func (c *actor) deposeLeader(dir eggs.InodeID) {
 	if !c.w.faultsOn() || c.to(4) > 0 {
 		return
 	}
-	sleep(c.w.ctx, c.w.seed.between(0, spread, 'D', c.next())) // nothing else happens at that instant
+	backoff.Sleep(c.w.ctx, c.w.seed.between(0, spread, 'D', c.next())) // nothing else happens at that instant
 	g := c.w.group(dir.Shard().Group())
 	g.mu.Lock()
 	defer g.mu.Unlock()

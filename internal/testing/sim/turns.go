@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"eggsfs/internal/backoff"
 )
 
 // turns lets goroutines that have woken at one instant go on one after another.
@@ -24,11 +26,11 @@ func (t *turns) await(ctx context.Context, key uint64) bool {
 	}
 	t.keys[until] = append(t.keys[until], key)
 	t.mu.Unlock()
-	if !sleep(ctx, pause) {
+	if !backoff.Sleep(ctx, pause) {
 		return false
 	}
 	t.mu.Lock()
 	ahead := slices.DeleteFunc(slices.Clone(t.keys[until]), func(other uint64) bool { return other >= key })
 	t.mu.Unlock()
-	return len(ahead) == 0 || sleep(ctx, time.Duration(len(ahead)))
+	return len(ahead) == 0 || backoff.Sleep(ctx, time.Duration(len(ahead)))
 }

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/testing/memnet"
 )
 
@@ -173,10 +174,7 @@ func (t *target) resets(rng *rand.Rand) (string, func() error) {
 		defer close(done)
 		for ctx.Err() == nil {
 			t.Net.Down(s.host.IP)
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
-			}
+			backoff.Sleep(ctx, pause)
 		}
 	}()
 	return fmt.Sprint(s, " every ", pause), func() error {

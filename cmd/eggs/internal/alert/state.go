@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
+
+	"eggsfs/internal/durable"
 )
 
 // maxFileBytes bounds the state and the settings. It is enough for a problem on each of 10,000 disks.
@@ -50,13 +51,9 @@ func loadState(path string) (s state, err error) {
 
 // save replaces the state file atomically.
 func (s state) save(path string) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".eggs-alert-")
+	text, err := json.Marshal(s)
 	if err == nil {
-		defer os.Remove(f.Name())
-		err = errors.Join(json.NewEncoder(f).Encode(s), f.Sync(), f.Close())
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
+		err = durable.Replace(path, append(text, '\n'), nil)
 	}
 	if err != nil {
 		return fmt.Errorf("save the state of notifications in %s: %w", path, err)

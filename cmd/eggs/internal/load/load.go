@@ -11,14 +11,15 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/prometheus/procfs"
+
 	"eggsfs/client"
+	"eggsfs/internal/machine"
 )
 
 // Actions are the names of the actions, in the order in which they run.
@@ -297,31 +298,21 @@ func (b *bench) cpu() (own time.Duration, others map[int]time.Duration) {
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &self)
 	others = map[int]time.Duration{}
 	for _, pid := range b.PIDs {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
-			continue
+		if used, err := machine.CPUTime(pid); err == nil {
+			others[pid] = used
 		}
-		_, rest, _ := strings.Cut(string(text), ") ")
-		f := strings.Fields(rest)
-		if len(f) < 13 {
-			continue
-		}
-		user, _ := strconv.ParseInt(f[11], 10, 64)
-		system, _ := strconv.ParseInt(f[12], 10, 64)
-		others[pid] = time.Duration(user+system) * 10 * time.Millisecond // USER_HZ is 100
 	}
 	return time.Duration(self.Utime.Nano() + self.Stime.Nano()), others
 }
 
 // peakMiB returns the most resident memory that this process ever had.
 func peakMiB() float64 {
-	text, _ := os.ReadFile("/proc/self/status")
-	_, rest, _ := strings.Cut(string(text), "VmHWM:")
-	if f := strings.Fields(rest); len(f) > 0 {
-		kib, _ := strconv.ParseFloat(f[0], 64)
-		return kib / 1024
+	self, err := procfs.Self()
+	if err != nil {
+		return 0
 	}
-	return 0
+	status, _ := self.NewStatus()
+	return float64(status.VmHWM) / (1 << 20)
 }
 
 // dropCaches empties the page cache, so that the next reads come from the disks.

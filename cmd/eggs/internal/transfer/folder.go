@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/fileattr"
 )
@@ -160,7 +161,7 @@ func (f *Folder) copyDir(ctx context.Context, like attrs, o FolderCopy, present 
 	case present == nil && o.DryRun:
 		return &Folder{}, nil
 	case present == nil:
-		if err := retry(func() error { return unix.Mkdirat(f.n.fd, o.Name, 0o700) }); err != nil {
+		if err := backoff.Uninterrupted(func() error { return unix.Mkdirat(f.n.fd, o.Name, 0o700) }); err != nil {
 			return nil, err
 		}
 	}
@@ -220,7 +221,8 @@ func (f *Folder) copyFile(ctx context.Context, from *localNode, o FolderCopy, re
 	if err = cmp.Or(err, d.f.Close()); err != nil {
 		return "", err
 	}
-	if err = retry(func() error { return unix.Renameat2(f.n.fd, d.temp, f.n.fd, o.Name, flags) }); err == nil {
+	err = backoff.Uninterrupted(func() error { return unix.Renameat2(f.n.fd, d.temp, f.n.fd, o.Name, flags) })
+	if err == nil {
 		d.temp = ""
 	}
 	return strings.Join(lost, "; "), err

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/backoff"
 )
 
 func (n *localNode) mkdir(_ context.Context, name string, like *attrs) (node, bool, error) {
@@ -17,7 +19,7 @@ func (n *localNode) mkdir(_ context.Context, name string, like *attrs) (node, bo
 	if n.side.preserve {
 		mode = 0o700
 	}
-	err := retry(func() error { return unix.Mkdirat(n.fd, name, mode) })
+	err := backoff.Uninterrupted(func() error { return unix.Mkdirat(n.fd, name, mode) })
 	if err != nil && err != unix.EEXIST {
 		return nil, false, pathError("mkdir", n.pathOf(name), err)
 	}
@@ -55,7 +57,7 @@ func tempName(name string) string {
 
 // rename replaces a name by a temporary one, or removes that.
 func (n *localNode) rename(temp, name string) error {
-	err := retry(func() error { return unix.Renameat(n.fd, temp, n.fd, name) })
+	err := backoff.Uninterrupted(func() error { return unix.Renameat(n.fd, temp, n.fd, name) })
 	if err != nil {
 		n.remove(temp)
 	}
@@ -63,7 +65,7 @@ func (n *localNode) rename(temp, name string) error {
 }
 
 func (n *localNode) remove(temp string) {
-	_ = retry(func() error { return unix.Unlinkat(n.fd, temp, 0) }) // another error is being reported
+	_ = backoff.Uninterrupted(func() error { return unix.Unlinkat(n.fd, temp, 0) }) // another error is being reported
 }
 
 // localDraft is a draft under a temporary name.
@@ -104,11 +106,12 @@ func (d *localDraft) createTemp() (int, error) {
 		fd, err := openAt(dir, d.temp, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL, 0o600)
 		return fd, pathError("open", path, err)
 	case like.isSymlink():
-		if err := retry(func() error { return unix.Symlinkat(like.symlink, dir, d.temp) }); err != nil {
+		if err := backoff.Uninterrupted(func() error { return unix.Symlinkat(like.symlink, dir, d.temp) }); err != nil {
 			return 0, pathError("symlink", path, err)
 		}
 	default:
-		if err := retry(func() error { return unix.Mknodat(dir, d.temp, like.kind, int(like.device)) }); err != nil {
+		err := backoff.Uninterrupted(func() error { return unix.Mknodat(dir, d.temp, like.kind, int(like.device)) })
+		if err != nil {
 			return 0, pathError("mknod", path, err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/model/acl"
 )
 
@@ -85,7 +86,7 @@ func keepLocalAccess(f *os.File, path string, mode uint32) (uint32, error) {
 	}
 	mode = replacingMode(mode, uint32(old.Mode().Perm()))
 	value, n := make([]byte, xattrLimit), 0
-	err = retry(func() (err error) {
+	err = backoff.Uninterrupted(func() (err error) {
 		n, err = unix.Lgetxattr(path, accessACL, value)
 		return err
 	})
@@ -108,7 +109,8 @@ func keepLocalAccess(f *os.File, path string, mode uint32) (uint32, error) {
 		mode = mode&0o700 | both<<3 | both
 	}
 	// The directory's default ACL may name users whom the old file does not.
-	if err := retry(func() error { return unix.Fremovexattr(fd, accessACL) }); err != nil && !lacksACL(err) {
+	err = backoff.Uninterrupted(func() error { return unix.Fremovexattr(fd, accessACL) })
+	if err != nil && !lacksACL(err) {
 		return 0, pathError("removexattr", path, err)
 	}
 	return mode, nil

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"time"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/maintenance/storecopy/objects"
 )
 
@@ -54,10 +55,8 @@ func retry(ctx context.Context, transfer func() error) error {
 		if try == pipeTries || !temporary {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, retryPause) {
 			return err
-		case <-time.After(retryPause):
 		}
 	}
 }

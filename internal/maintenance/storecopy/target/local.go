@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/model/acl"
 )
@@ -76,18 +77,9 @@ func (l *Local) claim() (resumed bool, err error) {
 	return resumed, err
 }
 
-// retry repeats a system call that a signal has interrupted, as happens on FUSE.
-func retry(call func() error) error {
-	for {
-		if err := call(); err != unix.EINTR {
-			return err
-		}
-	}
-}
-
 // call makes a system call. An error that concerns only one entry becomes a Difference.
 func call(op string, f func() error) error {
-	err := retry(f)
+	err := backoff.Uninterrupted(f)
 	ofOneEntry := []error{
 		unix.EPERM, unix.EACCES, unix.ENOTSUP, unix.EINVAL, unix.EILSEQ, unix.ENAMETOOLONG, unix.EMLINK, unix.ENOENT,
 		unix.ENOTDIR, unix.EISDIR, unix.EEXIST, unix.E2BIG, unix.ERANGE,
@@ -123,7 +115,7 @@ func (l *Local) at(path manifest.Text, f func(dir int, name string) error) error
 }
 
 func lstat(dir int, name string) (st unix.Stat_t, err error) {
-	err = retry(func() error { return unix.Fstatat(dir, name, &st, unix.AT_SYMLINK_NOFOLLOW) })
+	err = backoff.Uninterrupted(func() error { return unix.Fstatat(dir, name, &st, unix.AT_SYMLINK_NOFOLLOW) })
 	return st, err
 }
 

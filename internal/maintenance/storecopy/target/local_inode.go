@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/model/acl"
 )
@@ -28,7 +29,7 @@ func (f *sparseFile) WriteZeros(n int64) error {
 
 func writeFile(dir int, name string, content io.Reader, size int64) error {
 	var fd int
-	if err := retry(func() (err error) {
+	if err := backoff.Uninterrupted(func() (err error) {
 		fd, err = unix.Openat(dir, name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
 		return err
 	}); err != nil {
