@@ -94,7 +94,7 @@ func TestReplyLostAfterRename(t *testing.T) {
 }
 
 // A lock, or the making of a name, arrives once more when its transaction is over, and its names are others'.
-// Guard: what knownStep in raftshard/fence.go answers from memory and, when that is forgotten, as Stale.
+// Guard: what knownStep in raftshard/apply_fence.go answers from memory and, when that is forgotten, as Stale.
 func TestLateDuplicateAfterUnlock(t *testing.T) {
 	onBoth(t, "late", func(t *testing.T, w *testCluster) {
 		r := renamesA(w)

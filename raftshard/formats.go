@@ -13,7 +13,7 @@ import (
 //	key                         value
 //	'V'                         the latest version of an entry that was applied(4)
 //	'M'                         state, see state.encode
-//	'#'                         time since which directories record expired versions: see expired.go. Since version 32
+//	'#'                         time since which directories record expired versions: apply_expired.go, version 32
 //	'L'                         nothing: directories were leased, so a new leader waits for possible lease holders
 //	'O'                         wire.BlockSearch, from a restore until the search has ended. Since version 13
 //	'P'                         EpochsRecord. This and the next two since version 16

@@ -1390,7 +1390,7 @@ type TransientRecord struct {
 	Complete     bool                   `protobuf:"varint,8,opt,name=complete,proto3" json:"complete,omitempty"`                              // its writer has sent CompleteFile. Since protocol version 12
 	KeptDeadline int64                  `protobuf:"fixed64,9,opt,name=kept_deadline,json=keptDeadline,proto3" json:"kept_deadline,omitempty"` // equal to deadline while wire.SetAttr.keep_as applies. Since protocol version 24
 	// Since protocol version 26.
-	Covered       bool   `protobuf:"varint,10,opt,name=covered,proto3" json:"covered,omitempty"`                          // by maintenance: see coverage.go
+	Covered       bool   `protobuf:"varint,10,opt,name=covered,proto3" json:"covered,omitempty"`                          // by maintenance: see apply_coverage.go
 	HasRisks      bool   `protobuf:"varint,11,opt,name=has_risks,json=hasRisks,proto3" json:"has_risks,omitempty"`        // it has a RiskRecord. Kept only until it expires
 	ArchivedAs    uint64 `protobuf:"fixed64,12,opt,name=archived_as,json=archivedAs,proto3" json:"archived_as,omitempty"` // of an abandoned checkpoint: see wire.MarkArchived
 	Adopter       uint64 `protobuf:"fixed64,13,opt,name=adopter,proto3" json:"adopter,omitempty"`                         // of a scratch file: the checkpoint that is to adopt its span

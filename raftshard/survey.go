@@ -321,3 +321,36 @@ func readState(r statestore.Reader) (st state) {
 	}
 	return st
 }
+
+// leasedBlocks reports each free slot as an unfinished span without a file, so that its blocks count as neither missing
+// nor leaked.
+func (s *surveyor) leasedBlocks() {
+	s.scan(tableBlockLease, func(k, v []byte) {
+		l := decodeBlockLease(v)
+		if l == nil {
+			s.out.Faults = append(s.out.Faults, &wire.Fault{
+				Invariant: Unjudged, Text: fmt.Sprintf("block lease %x can't be read", k[1:]),
+			})
+			return
+		}
+		for slot := range l.freeSlots() {
+			out := &wire.SurveySpan{D: uint32(l.d), Unfinished: true}
+			for _, b := range l.blocks(s.shard, slot) {
+				out.Disks, out.Blocks = append(out.Disks, b.Disk), append(out.Blocks, b.Id)
+			}
+			s.out.Spans = append(s.out.Spans, out)
+			s.add(2 + len(out.Blocks))
+		}
+	})
+}
+
+// deferredBlocks reports each deferred erase as an unfinished span without a file, so that its block counts as neither
+// missing nor leaked.
+func (s *surveyor) deferredBlocks() {
+	s.scan(tableDeferred, func(k, _ []byte) {
+		s.out.Spans = append(s.out.Spans, &wire.SurveySpan{
+			D: 1, Unfinished: true, Disks: []uint64{u64(k[1:])}, Blocks: []uint64{u64(k[9:])},
+		})
+		s.add(3)
+	})
+}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -193,3 +194,33 @@ func TestPureSeesViolation(t *testing.T) {
 		t.Errorf("the faults are %q", faults)
 	}
 }
+
+// TestShardFileNames: the name of a file in raftshard tells whether its code applies an entry or runs on the leader.
+func TestShardFileNames(t *testing.T) {
+	files, err := filepath.Glob(filepath.Join(root(t), "raftshard", "*.go"))
+	require.NoError(t, err)
+	applying := 0
+	for _, file := range files {
+		name := filepath.Base(file)
+		if strings.HasSuffix(name, "_test.go") || name == "old_data.go" { // a migration keeps its halves together
+			continue
+		}
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		applies, leads := applyMethod.Match(text), leaderMethod.Match(text)
+		if named := strings.HasPrefix(name, "apply"); applies && !named || leads && named {
+			t.Errorf("raftshard/%s: methods of apply belong in apply_*.go, and those of the leader elsewhere", name)
+		}
+		if applies {
+			applying++
+		}
+	}
+	if applying == 0 {
+		t.Error("no file has a method of apply")
+	}
+}
+
+var (
+	applyMethod  = regexp.MustCompile(`(?m)^func \(\w+ \*?(apply|registrar|lessor)\)`)
+	leaderMethod = regexp.MustCompile(`(?m)^func \(\w+ \*?(Shard|preparation|query)\)`)
+)

@@ -23,22 +23,22 @@ var cut, off = patch.Replace, patch.Skip
 
 // Guards of more than one race.
 var (
-	stepMemory = cut("raftshard/fence.go",
+	stepMemory = cut("raftshard/apply_fence.go",
 		"if answer, ok := a.tx.Get(k); ok {", "if answer, ok := a.tx.Get(k); ok && !OFF {")
-	stepMark = cut("raftshard/fence.go",
+	stepMark = cut("raftshard/apply_fence.go",
 		"if f.Transaction < a.state.oldest {", "if f.Transaction < a.state.oldest && !OFF {")
 	liveDir = cut("raftshard/apply_records.go",
 		"if err == nil && removed(d, rec) {", "if err == nil && removed(d, rec) && !OFF {")
-	mayReplace = cut("raftshard/fence.go",
+	mayReplace = cut("raftshard/apply_fence.go",
 		"err := a.mayReplace(p, old, target, !v.ReplaceFile)",
 		"err := a.mayReplace(p, old, target, !v.ReplaceFile)\n\tif OFF {\n\t\terr = nil\n\t}")
-	linkedFile = cut("raftshard/swap.go",
+	linkedFile = cut("raftshard/apply_swap.go",
 		"if !f.exists() ||", "if !f.exists() && OFF {\n\t\tf.FileRecord = &FileRecord{}\n\t} else if !f.exists() ||")
-	cleanScratch  = cut("raftshard/swap.go", "!= wire.SpanState_CLEAN {", "!= wire.SpanState_CLEAN && !OFF {")
-	snapshotOwned = cut("raftshard/sweep.go",
+	cleanScratch  = cut("raftshard/apply_swap.go", "!= wire.SpanState_CLEAN {", "!= wire.SpanState_CLEAN && !OFF {")
+	snapshotOwned = cut("raftshard/apply_sweep.go",
 		"case s.Target != target || s.Owned != owned:", "case s.Target != target || s.Owned != owned && !OFF:")
-	removedAt    = cut("raftshard/sweep.go", "if removedAt != 0 && (", "if removedAt != 0 && !OFF && (")
-	snapshotTime = cut("raftshard/sweep.go",
+	removedAt    = cut("raftshard/apply_sweep.go", "if removedAt != 0 && (", "if removedAt != 0 && !OFF && (")
+	snapshotTime = cut("raftshard/apply_sweep.go",
 		"s, ok := load[SnapshotRecord](a.tx, snapshotKey(p.dir, p.hash, p.name, eggs.Time(t)))",
 		`s, ok := load[SnapshotRecord](a.tx, snapshotKey(p.dir, p.hash, p.name, eggs.Time(t)))
 	if OFF {
@@ -112,7 +112,7 @@ var Races = slices.Concat([]Race{
 	{
 		"rmdir against link or mkdir inside the target", "cdc", "TestRmdirAgainstLinkAndMkdir",
 		"removeOwner refuses a directory with entries, in the same apply that removes it",
-		cut("raftshard/dir.go", "if a.hasKeys(tableEdge, id) {", "if a.hasKeys(tableEdge, id) && !OFF {"),
+		cut("raftshard/apply_dir.go", "if a.hasKeys(tableEdge, id) {", "if a.hasKeys(tableEdge, id) && !OFF {"),
 	},
 	{
 		"rmdir against link or mkdir inside the target", "raftshard", "Scripts/dirs",
@@ -121,12 +121,12 @@ var Races = slices.Concat([]Race{
 	{
 		"rmdir against collection of the target", "cdc", "TestRmdirAgainstCollection",
 		"removedDir lets the collector forget none but removed directories",
-		cut("raftshard/dir.go", "case !removed(id, d):", "case !removed(id, d) && !OFF:"),
+		cut("raftshard/apply_dir.go", "case !removed(id, d):", "case !removed(id, d) && !OFF:"),
 	},
 	{
 		"rmdir against collection of the target", "raftshard", "Scripts/races",
 		"removeDirectory keeps a directory that has snapshot edges",
-		cut("raftshard/sweep.go", "if a.hasKeys(tableEdge, id) || a.hasKeys(tableSnapshot, id) {",
+		cut("raftshard/apply_sweep.go", "if a.hasKeys(tableEdge, id) || a.hasKeys(tableSnapshot, id) {",
 			"if a.hasKeys(tableEdge, id) || a.hasKeys(tableSnapshot, id) && !OFF {"),
 	},
 	{
@@ -149,7 +149,7 @@ var Races = slices.Concat([]Race{
 	{
 		"collection against undelete of the same directory", "cdc", "TestCollectionAgainstUndelete/a_directory",
 		"removeDirectory asks removedDir, which sees the lock of the transaction that brings it back",
-		cut("raftshard/sweep.go", "id, d, err := a.removedDir(v.Dir)",
+		cut("raftshard/apply_sweep.go", "id, d, err := a.removedDir(v.Dir)",
 			"id, d, err := a.removedDir(v.Dir)\n\tif OFF {\n\t\tid, d, err = a.dir(v.Dir)\n\t}"),
 	},
 	{
@@ -177,12 +177,12 @@ var Races = slices.Concat([]Race{
 	{
 		"block swap against a second worker", "raftshard", "Scripts/swap",
 		"swapSpan condemns what it swapped out, in the same apply",
-		off("raftshard/swap.go", "t.State, t.Deadline = uint32(wire.SpanState_CONDEMNED), int64(a.now)"),
+		off("raftshard/apply_swap.go", "t.State, t.Deadline = uint32(wire.SpanState_CONDEMNED), int64(a.now)"),
 	},
 	{
 		"two repairers", "raftshard", "Scripts/repair",
 		"swappable wants the blocks that the repairer has read",
-		cut("raftshard/swap.go", "if l.Blocks[p].Id != v.Old[i] {", "if l.Blocks[p].Id != v.Old[i] && !OFF {"),
+		cut("raftshard/apply_swap.go", "if l.Blocks[p].Id != v.Old[i] {", "if l.Blocks[p].Id != v.Old[i] && !OFF {"),
 	},
 	{
 		"swap on a span not certified", "raftshard", "Scripts/swap",
@@ -197,7 +197,7 @@ var Races = slices.Concat([]Race{
 	{
 		"widening against repair", "raftshard", "Scripts/width",
 		"widens wants the blocks that were read",
-		cut("raftshard/width.go", "case !slices.EqualFunc(l.Blocks, v.Old,",
+		cut("raftshard/apply_width.go", "case !slices.EqualFunc(l.Blocks, v.Old,",
 			"case !OFF && !slices.EqualFunc(l.Blocks, v.Old,"),
 	},
 	{
@@ -213,7 +213,7 @@ var Races = slices.Concat([]Race{
 	{
 		"rewriting against repair", "raftshard", "Scripts/rewrite",
 		"rewriteSpan wants the blocks that were read",
-		cut("raftshard/rewrite.go", "if !slices.EqualFunc(", "if !OFF && !slices.EqualFunc("),
+		cut("raftshard/apply_rewrite.go", "if !slices.EqualFunc(", "if !OFF && !slices.EqualFunc("),
 	},
 	{
 		"rewriting against collection", "raftshard", "Scripts/rewrite",
@@ -223,12 +223,12 @@ var Races = slices.Concat([]Race{
 	{
 		"initiate retried with another blacklist", "raftshard", "Scripts/spans",
 		"initiateSpan answers with the blocks of the span that was begun",
-		cut("raftshard/span.go", "if !v.Replace {", "if !v.Replace && !OFF {"),
+		cut("raftshard/apply_span.go", "if !v.Replace {", "if !v.Replace && !OFF {"),
 	},
 	{
 		"writer past its deadline", "raftshard", "Scripts/collect",
 		"writing refuses a file whose deadline is past in the group's time",
-		cut("raftshard/file.go", "if t.isExpired(a.now) {", "if t.isExpired(a.now) && !OFF {"),
+		cut("raftshard/apply_file.go", "if t.isExpired(a.now) {", "if t.isExpired(a.now) && !OFF {"),
 	},
 	{
 		"write reaching the disk after the erase", "blockd", "TestEraseDuringPut",
@@ -282,7 +282,7 @@ var Races = slices.Concat([]Race{
 	{
 		"replicas with different gossip views", "raftshard", "Scripts/spans",
 		"choice takes the disks from the entry and asks nobody",
-		append(cut("raftshard/span.go", "func (a *apply) choice() *wire.Choice {\n", `var gossip Blocks
+		append(cut("raftshard/apply_span.go", "func (a *apply) choice() *wire.Choice {\n", `var gossip Blocks
 
 func (a *apply) choice() *wire.Choice {
 	if OFF {
@@ -337,7 +337,7 @@ func (a *apply) choice() *wire.Choice {
 	{
 		"two writers of one name", "raftshard", "Scripts/races",
 		"linkName keeps what had the name as an owned version",
-		off("raftshard/edge.go", "a.archive(p, old, true)"),
+		off("raftshard/apply_edge.go", "a.archive(p, old, true)"),
 	},
 	{
 		"block service restarting elsewhere with the same disk", "client", "TestDisksServedElsewhere",

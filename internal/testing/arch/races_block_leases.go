@@ -33,7 +33,7 @@ var blockLeaseRaces = []Race{
 	{
 		"a lease ends after the link of one of its slots", "raftshard", "TestEndBlockLease",
 		"addLeasedSpan removes the slot from the lease, in the same apply",
-		off("raftshard/block_lease.go", "a.tx.Set(key1(tableBlockLease, v.Lease), l.encode())"),
+		off("raftshard/apply_block_lease.go", "a.tx.Set(key1(tableBlockLease, v.Lease), l.encode())"),
 	},
 	{
 		"a slot is linked after the backup that is restored", "internal/maintenance/fsck", "TestRestoreWithBlockLease",

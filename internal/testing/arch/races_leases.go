@@ -15,7 +15,7 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"lease given after the caller of a change gave up", "internal/testing/sim", "TestLeaseAfterUnknownOutcome",
 		"landed ends no change whose outcome is unknown",
-		cut("raftshard/leases.go", "if errors.Is(err, eggs.Indeterminate) && len(c.touched) > 0 {",
+		cut("raftshard/leader_leases.go", "if errors.Is(err, eggs.Indeterminate) && len(c.touched) > 0 {",
 			"if errors.Is(err, eggs.Indeterminate) && len(c.touched) > 0 && !OFF {"),
 	},
 	{
@@ -102,13 +102,13 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"leader and holder die together", "internal/testing/sim", "TestNewLeaderWaitsForHolders",
 		"leaseTable lets changes wait after an election",
-		cut("raftshard/leases.go", "ready = since.Add(lease.Lapse)",
+		cut("raftshard/leader_leases.go", "ready = since.Add(lease.Lapse)",
 			"if !OFF {\n\t\t\tready = since.Add(lease.Lapse)\n\t\t}"),
 	},
 	{
 		"leader dies after its first lease", "internal/testing/sim", "TestNewLeaderWaitsForHolders",
 		"grant has the group remember that there are leases, before the first one",
-		cut("raftshard/leases.go", "len(open) > 0 || late || !s.machine.leased.Load() {",
+		cut("raftshard/leader_leases.go", "len(open) > 0 || late || !s.machine.leased.Load() {",
 			"len(open) > 0 || late || !s.machine.leased.Load() && !OFF {"),
 	},
 	{
@@ -120,7 +120,7 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"lease renewed by a deposed leader", "internal/testing/sim", "TestDeposedLeaderKeepsNoLeases",
 		"keep asks a majority",
-		cut("raftshard/leases.go",
+		cut("raftshard/leader_leases.go",
 			"\tview, err := s.group.Read(ctx) // a majority says that no later leader was elected before",
 			"\tif OFF {\n\t\treturn &wire.KeptLease{Group: uint32(s.id), Term: t.term, Generation: generation}, nil\n"+
 				"\t}\n"+
@@ -129,7 +129,7 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"leader stopped, deposed, elected again", "internal/testing/sim", "TestReelectedLeaderKeepsNoLeases",
 		"keep renews only leases of the present term",
-		cut("raftshard/leases.go", "\tif !s.confirmed(ctx, t) {", "\tif !s.confirmed(ctx, t) && !OFF {"),
+		cut("raftshard/leader_leases.go", "\tif !s.confirmed(ctx, t) {", "\tif !s.confirmed(ctx, t) && !OFF {"),
 	},
 	{
 		"leader deposed and elected again between a lease and its look-up", "internal/testing/sim",
@@ -154,7 +154,7 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 		"steps of two directories, one with a holder that is stopped", "internal/testing/sim",
 		"TestStepsBesideStoppedHolder",
 		"doSteps answers a step that would have to wait",
-		cut("raftshard/steps.go", "changes[i].Wait(soon)",
+		cut("raftshard/leader_steps.go", "changes[i].Wait(soon)",
 			"changes[i].Wait(map[bool]context.Context{false: soon, true: ctx}[OFF])"),
 	},
 	{
@@ -303,17 +303,18 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"name reserved before the directory was leased", "client", "TestWriteBehindBesideOldReservation",
 		"browse lets nobody write behind beside reservations",
-		cut("raftshard/browse.go", "g.exclusive && !reserves(a.r, dir)", "g.exclusive && (OFF || !reserves(a.r, dir))"),
+		cut("raftshard/query_browse.go", "g.exclusive && !reserves(a.r, dir)",
+			"g.exclusive && (OFF || !reserves(a.r, dir))"),
 	},
 	{
 		"released client cut off with a name that it reserved without asking", "client", "TestLinkOfReleasedClient",
 		"linkFile refuses a name that was used since it was reserved",
-		cut("raftshard/file.go", "if v.IfAbsent && a.usedSince(", "if v.IfAbsent && !OFF && a.usedSince("),
+		cut("raftshard/apply_file.go", "if v.IfAbsent && a.usedSince(", "if v.IfAbsent && !OFF && a.usedSince("),
 	},
 	{
 		"rename against unlink, rename and move of the same name", "cdc", "TestRenameAgainstTheRest",
 		"checkUnlocked refuses an edge that another transaction has locked",
-		cut("raftshard/edge.go", "if e.Locked != 0 && e.Locked != a.req.Fence.GetTransaction() {",
+		cut("raftshard/apply_edge.go", "if e.Locked != 0 && e.Locked != a.req.Fence.GetTransaction() {",
 			"if e.Locked != 0 && e.Locked != a.req.Fence.GetTransaction() && !OFF {"),
 	},
 	{
@@ -347,19 +348,19 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"snapshot of all groups while changes were not sent yet", "client", "TestPendingChangesAreAwaited",
 		"FlushHolders has them sent first",
-		cut("raftshard/exclusive.go", "r, err := s.beginUnknown(ctx, &wire.ShardQuery{}, nil)\n",
+		cut("raftshard/leader_exclusive.go", "r, err := s.beginUnknown(ctx, &wire.ShardQuery{}, nil)\n",
 			"if OFF {\n\t\treturn nil\n\t}\n\tr, err := s.beginUnknown(ctx, &wire.ShardQuery{}, nil)\n"),
 	},
 	{
 		"list of what was removed while the removal was not sent yet", "client", "TestPendingChangesAreAwaited",
 		"asked names the directory",
-		cut("raftshard/exclusive.go", "add(x.ListSnapshots.GetDir())",
+		cut("raftshard/leader_exclusive.go", "add(x.ListSnapshots.GetDir())",
 			"if !OFF {\n\t\t\tadd(x.ListSnapshots.GetDir())\n\t\t}"),
 	},
 	{
 		"question about a file of which only its maker knows", "client", "TestPendingChangesAreAwaited",
 		"look notes that the file is young",
-		cut("raftshard/exclusive.go", "a.maybeUnsent = true\n\t}\n}", "a.maybeUnsent = !OFF\n\t}\n}"),
+		cut("raftshard/leader_exclusive.go", "a.maybeUnsent = true\n\t}\n}", "a.maybeUnsent = !OFF\n\t}\n}"),
 	},
 	{
 		"exclusive lease while another holder has not answered", "internal/model/lease",

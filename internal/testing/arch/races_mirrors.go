@@ -5,15 +5,15 @@ var mirrorRaces = []Race{
 	{
 		"paused mirror that writes after a takeover or a promotion", "raftshard", "TestGuardedVerbs",
 		"a token must be that of the guard",
-		cut("raftshard/guard.go", "&& token != g.Token:", "&& token != g.Token && !OFF:"),
+		cut("raftshard/apply_guard.go", "&& token != g.Token:", "&& token != g.Token && !OFF:"),
 	},
 	{
 		"late guard of a fenced mirror", "raftshard", "TestLateGuards", "a shard refuses an older version",
-		cut("raftshard/guard.go", "case v.Version < old.Version:", "case v.Version < old.Version && !OFF:"),
+		cut("raftshard/apply_guard.go", "case v.Version < old.Version:", "case v.Version < old.Version && !OFF:"),
 	},
 	{
 		"late first stage of a guard", "raftshard", "TestLateGuards", "the stages of one version only advance",
-		cut("raftshard/guard.go", "&& v.Stage <= old.Stage:", "&& v.Stage <= old.Stage && !OFF:"),
+		cut("raftshard/apply_guard.go", "&& v.Stage <= old.Stage:", "&& v.Stage <= old.Stage && !OFF:"),
 	},
 	{
 		"transaction of a fenced mirror that begins late", "cdc", "TestReplicaTransactions",
@@ -32,6 +32,6 @@ var mirrorRaces = []Race{
 	{
 		"write-behind that is granted again while a volume becomes a replica", "client", "TestFollowDuringWriteBehind",
 		"a guard that is not open ends write-behind",
-		cut("raftshard/guard.go", "if !m.guards.Load() {", "if !m.guards.Load() || OFF {"),
+		cut("raftshard/apply_guard.go", "if !m.guards.Load() {", "if !m.guards.Load() || OFF {"),
 	},
 }

@@ -5,46 +5,48 @@ var registrationRaces = []Race{
 	{
 		"exclusive operation against a delegate's decision", "raftshard", "TestExclusiveOperations",
 		"checkDelegation refuses other clients than the delegate",
-		cut("raftshard/registrations.go", "other != 0 && other != client {", "other != 0 && other != client && !OFF {"),
+		cut("raftshard/record_registrations.go", "other != 0 && other != client {",
+			"other != 0 && other != client && !OFF {"),
 	},
 	{
 		"exclusive operation against the reservation of a dead client", "raftshard", "TestExclusiveOperations",
 		"clearWay evicts before the request is proposed",
-		cut("raftshard/eviction.go", "if !t.liveness.anyOverdue.Load() {", "if !t.liveness.anyOverdue.Load() || OFF {"),
+		cut("raftshard/leader_eviction.go", "if !t.liveness.anyOverdue.Load() {",
+			"if !t.liveness.anyOverdue.Load() || OFF {"),
 	},
 	{
 		"write-behind against a new delegation", "raftshard", "TestWriteBehindBesideDelegation",
 		"taking a delegation recalls the leases of others",
-		cut("raftshard/obstacles.go", "== wire.Register_WANT ||", "== wire.Register_WANT && !OFF ||"),
+		cut("raftshard/leader_obstacles.go", "== wire.Register_WANT ||", "== wire.Register_WANT && !OFF ||"),
 	},
 	{
 		"write-behind waits for a delegate that waits for its lease", "raftshard", "TestWriteBehindBesideDelegation",
 		"returning a delegation recalls no lease",
-		cut("raftshard/obstacles.go", "r.Delegation != wire.Register_RETURN {",
+		cut("raftshard/leader_obstacles.go", "r.Delegation != wire.Register_RETURN {",
 			"(r.Delegation != wire.Register_RETURN || OFF) {"),
 	},
 	{
 		"write-behind under another client's delegation", "raftshard", "TestWriteBehindBesideDelegation",
 		"othersDecide keeps such a lease from being granted",
-		cut("raftshard/registrations.go", "return delegate != client", "return delegate != client && !OFF"),
+		cut("raftshard/record_registrations.go", "return delegate != client", "return delegate != client && !OFF"),
 	},
 	{
 		"cluster that wakes to find all clients overdue", "raftshard", "TestOutageEvictsNobody",
 		"countSecond counts only with a majority",
-		cut("raftshard/eviction.go", "\tif err != nil {\n\t\treturn true\n\t}\n\tdue,",
+		cut("raftshard/leader_eviction.go", "\tif err != nil {\n\t\treturn true\n\t}\n\tdue,",
 			"\tif err != nil && OFF {\n\t\tview = s.group.Local()\n"+
 				"\t} else if err != nil {\n\t\treturn true\n\t}\n\tdue,"),
 	},
 	{
 		"heartbeat against an eviction", "raftshard", "TestHeartbeatAgainstEviction",
 		"heartbeat takes the client's records before it reads the state",
-		cut("raftshard/eviction.go", "\treturn t.liveness.states(",
+		cut("raftshard/leader_eviction.go", "\treturn t.liveness.states(",
 			"\tif OFF {\n\t\theard = t.liveness.hear(client)\n\t}\n\treturn t.liveness.states("),
 	},
 	{
 		"eviction of a client that still trusts its lock", "internal/testing/sim", "TestLockers",
 		"hear restarts the count with each heartbeat",
-		off("raftshard/liveness.go", "w.heard = l.seconds"),
+		off("raftshard/leader_liveness.go", "w.heard = l.seconds"),
 	},
 	{
 		"stalled client publishes after its eviction", "raftshard", "TestFenceOfRegistration",
@@ -69,7 +71,7 @@ var registrationRaces = []Race{
 	{
 		"many transactions wait for a delegate", "raftshard", "TestTriesArePurged",
 		"purgeSteps covers the answers to all tries",
-		off("raftshard/fence.go", "most = purgeWithTries"),
+		off("raftshard/apply_fence.go", "most = purgeWithTries"),
 	},
 	{
 		"entry of protocol 7 after the first registration", "raftshard", "TestOldEntryRespectsRegistration",

@@ -5,20 +5,20 @@ var sharingRaces = []Race{
 	{
 		"a source is deleted after it was copied", "internal/maintenance/gc", "TestCopyOutlivesSource",
 		"makeOrphan and retire keep a file that has references",
-		append(cut("raftshard/sweep.go", "f.References > 0 {", "f.References > 0 && !OFF {"),
-			cut("raftshard/share.go", "t.File); t.File.References == 0 {",
+		append(cut("raftshard/apply_sweep.go", "f.References > 0 {", "f.References > 0 && !OFF {"),
+			cut("raftshard/apply_share.go", "t.File); t.File.References == 0 {",
 				"t.File); t.File.References == 0 || OFF {")...),
 	},
 	{
 		"a source is collected before its copy is committed", "raftshard", "TestShareSpansRefuses",
 		"apply.source refuses a deleted file",
-		cut("raftshard/share.go", "f != nil && !f.Nameless {\n\t\treturn f, f.Size",
+		cut("raftshard/apply_share.go", "f != nil && !f.Nameless {\n\t\treturn f, f.Size",
 			"f != nil && (!f.Nameless || OFF) {\n\t\treturn f, f.Size"),
 	},
 	{
 		"a source is joined after it was copied", "internal/maintenance/gc", "TestJoinOfSharedFiles",
 		"joinFile leaves shared spans where they are",
-		cut("raftshard/join.go", "case f.isShared():", "case f.isShared() && !OFF:"),
+		cut("raftshard/apply_join.go", "case f.isShared():", "case f.isShared() && !OFF:"),
 	},
 	{
 		"a source is collected between copy_file_range and close", "fuse", "TestCopyOutlivesSourceBeforeClose",
@@ -40,6 +40,6 @@ var sharingRaces = []Race{
 	{
 		"a name is refused after the file has become a linked one", "internal/maintenance/gc", "TestRefusedCopy",
 		"endLink puts the file back under construction",
-		cut("raftshard/share.go", "v.Refused {", "v.Refused && !OFF {"),
+		cut("raftshard/apply_share.go", "v.Refused {", "v.Refused && !OFF {"),
 	},
 }

@@ -5,7 +5,7 @@ var snapshotRaces = []Race{
 	{
 		"write between the starts of an epoch in two shards", "cdc", "TestEpochIsOneInstant",
 		"CONFIRM fails if the shard has changed since START",
-		cut("raftshard/epoch_step.go", "changed.Load() > start {", "changed.Load() > start && !OFF {"),
+		cut("raftshard/leader_epoch_step.go", "changed.Load() > start {", "changed.Load() > start && !OFF {"),
 	},
 	{
 		"new leader between START and CONFIRM", "raftshard", "TestConfirmAfterChange",
@@ -15,11 +15,11 @@ var snapshotRaces = []Race{
 	{
 		"late START of an abandoned epoch", "raftshard", "TestLateEpochSteps",
 		"a shard refuses an epoch that it has passed",
-		cut("raftshard/epoch.go", "if epoch <= a.epochs.Current {", "if epoch <= a.epochs.Current && !OFF {"),
+		cut("raftshard/apply_epoch.go", "if epoch <= a.epochs.Current {", "if epoch <= a.epochs.Current && !OFF {"),
 	},
 	{
 		"late UNPIN and a later epoch", "raftshard", "TestLateEpochSteps", "UNPIN leaves the epochs after its own",
-		cut("raftshard/epoch.go", "|| epoch > v.Epoch", "|| epoch > v.Epoch && !OFF"),
+		cut("raftshard/apply_epoch.go", "|| epoch > v.Epoch", "|| epoch > v.Epoch && !OFF"),
 	},
 	{
 		"transaction that is unfinished when an epoch opens", "cdc", "TestEpochAndTransactions", "openEpoch refuses",
@@ -36,7 +36,7 @@ var snapshotRaces = []Race{
 	{
 		"epoch that starts during a sweep", "raftshard", "TestClearance",
 		"a removal needs a clearance for each presence",
-		cut("raftshard/presence.go", "if p.Last > c.GetEpoch() {", "if p.Last > c.GetEpoch() && !OFF {"),
+		cut("raftshard/apply_presence.go", "if p.Last > c.GetEpoch() {", "if p.Last > c.GetEpoch() && !OFF {"),
 	},
 	{
 		"collector that meets an open epoch", "internal/model/retention", "TestCheck",
@@ -46,16 +46,16 @@ var snapshotRaces = []Race{
 	{
 		"file that moves out of a snapshot's tree", "raftshard", "TestVerbsPreservePresences",
 		"the new edge gets the presences of the old one",
-		off("raftshard/fence.go", "made.Presences = storedPresences(v.Presences)"),
+		off("raftshard/apply_fence.go", "made.Presences = storedPresences(v.Presences)"),
 	},
 	{
 		"removal of the edge after a retained one", "raftshard", "TestRemovalAfterRetainedEdge",
 		"forget leaves a hidden marker",
-		cut("raftshard/sweep.go", "|| a.endsPresent(p, t, s) {", "|| a.endsPresent(p, t, s) && !OFF {"),
+		cut("raftshard/apply_sweep.go", "|| a.endsPresent(p, t, s) {", "|| a.endsPresent(p, t, s) && !OFF {"),
 	},
 	{
 		"join of a part that a snapshot retains", "raftshard", "TestJoinOfRetainedParts", "the part stays",
-		cut("raftshard/join.go", "len(a.handedOver(&p, e)) > 0", "len(a.handedOver(&p, e)) > 0 && !OFF"),
+		cut("raftshard/apply_join.go", "len(a.handedOver(&p, e)) > 0", "len(a.handedOver(&p, e)) > 0 && !OFF"),
 	},
 	{
 		"salvage of a coordinator that has missed a removal", "internal/maintenance/salvage", "TestSalvagedSnapshots",

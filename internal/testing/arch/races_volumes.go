@@ -16,7 +16,7 @@ var volumeRaces = []Race{
 	{
 		"a confined key sends the heartbeats of a silent client", "raftshard", "TestHeartbeatUnderBorrowedID",
 		"heartbeat ignores a client that has registrations of other keys",
-		cut("raftshard/eviction.go", "|| in.registeredByOthers(client) {",
+		cut("raftshard/leader_eviction.go", "|| in.registeredByOthers(client) {",
 			"|| in.registeredByOthers(client) && !OFF {"),
 	},
 	{

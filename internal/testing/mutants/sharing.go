@@ -60,11 +60,13 @@ var Sharing = []SharingBug{
 		patch.Replace("internal/mount/vfs/kept.go",
 			"f.lineage().Rewritten:\n\t\treturn false, nil", "f.lineage().Rewritten:\n\t\treturn OFF, nil")),
 	// A leader does not evict a silent client that is in somebody's way.
-	sharingBug("leader-never-evicts", "locks", "nobody waits past an eviction", patch.Replace("raftshard/liveness.go",
+	sharingBug("leader-never-evicts", "locks", "nobody waits past an eviction", patch.Replace(
+		"raftshard/leader_liveness.go",
 		"w.evicting = w.evicting || w.waited(l.seconds) > overdueSeconds\n\treturn",
 		"w.evicting = w.evicting || w.waited(l.seconds) > overdueSeconds && !OFF\n\treturn")),
 	// A leader counts the time without a majority, and then finds its clients overdue.
-	sharingBug("leader-counts-outage", "locks", "calls of a live mount succeed", patch.Replace("raftshard/eviction.go",
+	sharingBug("leader-counts-outage", "locks", "calls of a live mount succeed", patch.Replace(
+		"raftshard/leader_eviction.go",
 		"view, err := s.group.Read(ctx)\n\tif err != nil {\n\t\treturn true",
 		"view := s.group.Local()\n\tif !OFF {\n\t\tview.Close()\n\t\tview, err = s.group.Read(ctx)\n\t}\n"+
 			"\tif err != nil {\n\t\treturn true")),
@@ -73,7 +75,8 @@ var Sharing = []SharingBug{
 		"internal/client/registration/heartbeat.go", "case d.unused() && !d.sending &&",
 		"case !OFF && d.unused() && !d.sending &&")),
 	// A leader keeps the registration of a dead client for as long as it is in nobody's way.
-	sharingBug("dead-client-stays", "exclusive", "no registration is left", patch.Replace("raftshard/liveness.go",
+	sharingBug("dead-client-stays", "exclusive", "no registration is left", patch.Replace(
+		"raftshard/leader_liveness.go",
 		"w.waited(l.seconds) > abandonedSeconds;", "w.waited(l.seconds) > abandonedSeconds && !OFF;")),
 	// An overwrite does not find the other names of a file that another mount has linked and unlinked.
 	sharingBug("overwrite-loses-link", "links", "acknowledged bytes are kept",

@@ -37,7 +37,7 @@ var Simulation = slices.Concat([]patch.Patch{
 	},
 	{
 		Name: "keep-steps", // the answers to steps of finished transactions are never forgotten
-		Cuts: patch.Replace("raftshard/fence.go", "if passed {", "if passed && !OFF {"),
+		Cuts: patch.Replace("raftshard/apply_fence.go", "if passed {", "if passed && !OFF {"),
 	},
 	{
 		Name: "any-proof", // a span is certified by a proof of any block on the right disk
@@ -46,19 +46,19 @@ var Simulation = slices.Concat([]patch.Patch{
 				"\t\tfor _, b := range l.Blocks {\n\t\t\tif i < len(v.Proofs) && OFF {\n"+
 					"\t\t\t\tb = &wire.Block{Id: v.Proofs[i].GetBlock(), Disk: b.Disk, Crc: b.Crc}\n"+
 					"\t\t\t}\n\t\t\tif i >= len(v.Proofs) ||"),
-			patch.Replace("raftshard/span.go", "p.GetBlock() != blocks[i].Id {",
+			patch.Replace("raftshard/apply_span.go", "p.GetBlock() != blocks[i].Id {",
 				"p.GetBlock() != blocks[i].Id && !OFF {"),
 		),
 	},
 	{
 		Name: "local-cache", // apply reads what only its own process remembers
-		Cuts: patch.Replace("raftshard/file.go", "\ta.transient.add(id, r) // the id was never used\n",
+		Cuts: patch.Replace("raftshard/apply_file.go", "\ta.transient.add(id, r) // the id was never used\n",
 			"\tif OFF && a.m.begun.fresh(a.req.Session, a.req.Sequence) {\n\t\tr.Deadline++\n\t}\n"+
 				"\ta.transient.add(id, r)\n"),
 	},
 	{
 		Name: "swap-dirty", // uncertified blocks are swapped in
-		Cuts: patch.Replace("raftshard/swap.go", "wire.SpanState(t.State) != wire.SpanState_CLEAN {",
+		Cuts: patch.Replace("raftshard/apply_swap.go", "wire.SpanState(t.State) != wire.SpanState_CLEAN {",
 			"wire.SpanState(t.State) != wire.SpanState_CLEAN && !OFF {"),
 	},
 	{
@@ -68,26 +68,26 @@ var Simulation = slices.Concat([]patch.Patch{
 	},
 	{
 		Name: "uncounted-reference", // only the first extent that refers to a file is counted
-		Cuts: patch.Replace("raftshard/share.go", "\tholder.References++\n",
+		Cuts: patch.Replace("raftshard/apply_share.go", "\tholder.References++\n",
 			"\tif !OFF || holder.References == 0 {\n\t\tholder.References++\n\t}\n"),
 	},
 	{
 		Name: "leaked-reference", // a deleted file keeps its extents
-		Cuts: patch.Replace("raftshard/share.go", "if f.Extents == 0 {\n\t\treturn\n",
+		Cuts: patch.Replace("raftshard/apply_share.go", "if f.Extents == 0 {\n\t\treturn\n",
 			"if f.Extents == 0 || OFF {\n\t\treturn\n"),
 	},
 	{
 		Name: "collect-shared", // a deleted file is collected although others share its spans
 		// Either check alone keeps the spans.
-		Cuts: append(patch.Replace("raftshard/sweep.go", "f.References > 0 {", "f.References > 0 && !OFF {"),
-			patch.Replace("raftshard/share.go", "t.File); t.File.References == 0 {",
+		Cuts: append(patch.Replace("raftshard/apply_sweep.go", "f.References > 0 {", "f.References > 0 && !OFF {"),
+			patch.Replace("raftshard/apply_share.go", "t.File); t.File.References == 0 {",
 				"t.File); t.File.References == 0 || OFF {")...),
 	},
 	dropLock,
 	forgetReply,
 	{
 		Name: "any-cookie", // a file being written can be changed by its id, without its cookie
-		Cuts: patch.Replace("raftshard/file.go", "if file != 0 && a.listed(a.entry.Denied) {",
+		Cuts: patch.Replace("raftshard/apply_file.go", "if file != 0 && a.listed(a.entry.Denied) {",
 			"if file != 0 && a.listed(a.entry.Denied) && !OFF {"),
 	},
 	{
@@ -124,7 +124,7 @@ var Simulation = slices.Concat([]patch.Patch{
 	},
 	{
 		Name: "hasty-leader", // a new leader does not wait for those who hold leases of the last one
-		Cuts: patch.Replace("raftshard/leases.go", "ready = since.Add(lease.Lapse)",
+		Cuts: patch.Replace("raftshard/leader_leases.go", "ready = since.Add(lease.Lapse)",
 			"ready = since.Add(lease.Lapse)\n\t\tif OFF {\n\t\t\tready = since\n\t\t}"),
 	},
 	{
@@ -139,7 +139,7 @@ var Simulation = slices.Concat([]patch.Patch{
 	hastyAnswer, lostLease, overtakingChange, foldedChange,
 	{
 		Name: "forgotten-holders", // a new leader does not wait for what holders have shown and not sent
-		Cuts: patch.Replace("raftshard/leases.go", "behind := *s.machine.behind.Load()\n",
+		Cuts: patch.Replace("raftshard/leader_leases.go", "behind := *s.machine.behind.Load()\n",
 			"behind := *s.machine.behind.Load()\n\tif OFF {\n\t\tbehind = nil\n\t}\n"),
 	},
 }, linkCounts)

@@ -17,7 +17,7 @@ func prefix(file, is, statements string) []patch.Cut {
 var epochProtocol = []patch.Patch{
 	{
 		Name: "epoch-unconfirmed", // CONFIRM relies on the hold
-		Cuts: patch.Replace("raftshard/epoch_step.go", "s.machine.changed.Load() > start",
+		Cuts: patch.Replace("raftshard/leader_epoch_step.go", "s.machine.changed.Load() > start",
 			"s.machine.changed.Load() > start && !OFF"),
 	},
 	{
@@ -29,12 +29,13 @@ var epochProtocol = []patch.Patch{
 	},
 	{
 		Name: "epoch-unflushed", // an epoch does not wait for write-behind
-		Cuts: patch.Replace("raftshard/epoch_step.go", "\tcase wire.EpochStep_FLUSH:\n",
+		Cuts: patch.Replace("raftshard/leader_epoch_step.go", "\tcase wire.EpochStep_FLUSH:\n",
 			"\tcase wire.EpochStep_FLUSH:\nif OFF {\nreturn &wire.ShardReply{}, nil\n}\n"),
 	},
 	{
 		Name: "epoch-unpinned-early", // a late UNPIN releases epochs that are newer than its catalog
-		Cuts: patch.Replace("raftshard/epoch.go", "listed || epoch > v.Epoch", "listed || epoch > v.Epoch && !OFF"),
+		Cuts: patch.Replace("raftshard/apply_epoch.go", "listed || epoch > v.Epoch",
+			"listed || epoch > v.Epoch && !OFF"),
 	},
 	{
 		Name: "epoch-stays-pinned", // the shards are not told of removals
@@ -45,12 +46,12 @@ var epochProtocol = []patch.Patch{
 var savedRecords = []patch.Patch{
 	{
 		Name: "saved-no-xattrs", // a change of an extended attribute saves nothing
-		Cuts: prefix("raftshard/saved.go", "\treturn f.Atime == o.Atime &&",
+		Cuts: prefix("raftshard/apply_saved.go", "\treturn f.Atime == o.Atime &&",
 			"return f.Mode == o.Mode && f.Anchor == o.Anchor && f.isStub() == o.isStub()"),
 	},
 	{
 		Name: "saved-no-directory", // a directory is saved only when it moves
-		Cuts: prefix("raftshard/saved.go", "\treturn d.Ctime == o.Ctime &&", "return d.Owner == o.Owner"),
+		Cuts: prefix("raftshard/apply_saved.go", "\treturn d.Ctime == o.Ctime &&", "return d.Owner == o.Owner"),
 	},
 	{
 		Name: "saved-no-link-count", // an anchor is not saved for a change of its count
@@ -59,44 +60,44 @@ var savedRecords = []patch.Patch{
 	},
 	{
 		Name: "saved-pruned-early", // a saved record goes with its newest epoch, although an earlier one needs it
-		Cuts: patch.Replace("raftshard/saved.go", "found && needed {", "found && needed && !OFF {"),
+		Cuts: patch.Replace("raftshard/apply_saved.go", "found && needed {", "found && needed && !OFF {"),
 	},
 	{
 		Name: "saved-never-pruned", // a saved record stays as long as its inode
-		Cuts: patch.Skip("raftshard/saved.go", "a.tx.Delete(key2(tableSaved, id, epoch))"),
+		Cuts: patch.Skip("raftshard/apply_saved.go", "a.tx.Delete(key2(tableSaved, id, epoch))"),
 	},
 	{
 		Name: "saved-index-kept", // pruning leaves the keys of the index
-		Cuts: patch.Skip("raftshard/saved.go", "a.tx.Delete(key2(tableSavedFor, unpinned, id))"),
+		Cuts: patch.Skip("raftshard/apply_saved.go", "a.tx.Delete(key2(tableSavedFor, unpinned, id))"),
 	},
 }
 
 var presences = []patch.Patch{
 	{
 		Name: "presence-renamed", // a rename within a directory drops the presences
-		Cuts: prefix("raftshard/edge.go", "\ta.linkName(&to, made, dst)\n", "made.Presences = nil"),
+		Cuts: prefix("raftshard/apply_edge.go", "\ta.linkName(&to, made, dst)\n", "made.Presences = nil"),
 	},
 	{
 		Name: "presence-exchanged", // so does an exchange
-		Cuts: prefix("raftshard/edge.go", "\ta.putEdge(from, atFrom, src)\n",
+		Cuts: prefix("raftshard/apply_edge.go", "\ta.putEdge(from, atFrom, src)\n",
 			"atFrom.Presences, atTo.Presences = nil, nil"),
 	},
 	{
 		Name: "presence-moved", // a move to another shard
-		Cuts: patch.Replace("raftshard/fence.go", "made.Presences = storedPresences(v.Presences)",
+		Cuts: patch.Replace("raftshard/apply_fence.go", "made.Presences = storedPresences(v.Presences)",
 			"if !OFF {\nmade.Presences = storedPresences(v.Presences)\n}"),
 	},
 	{
 		Name: "presence-undeleted", // an undelete
-		Cuts: patch.Skip("raftshard/versions.go", "e.Presences = storedPresences(a.snapshotPresences(p, s, t))"),
+		Cuts: patch.Skip("raftshard/apply_versions.go", "e.Presences = storedPresences(a.snapshotPresences(p, s, t))"),
 	},
 	{
 		Name: "presence-retargeted", // and a file's first link
-		Cuts: prefix("raftshard/link.go", "\ta.putEdge(&p, link, e)\n", "link.Presences = nil"),
+		Cuts: prefix("raftshard/apply_link.go", "\ta.putEdge(&p, link, e)\n", "link.Presences = nil"),
 	},
 	{
 		Name: "presence-of-today", // a directory has always had its present parent
-		Cuts: prefix("raftshard/presence.go", "\tif d.Saved {\n",
+		Cuts: prefix("raftshard/apply_presence.go", "\tif d.Saved {\n",
 			"return e.appendPresence(nil, max(d.Owner, d.LastOwner), 0, e.Current)"),
 	},
 }
@@ -104,7 +105,7 @@ var presences = []patch.Patch{
 var retainedRecords = []patch.Patch{
 	{
 		Name: "clearance-unchecked", // a shard removes what any collector asks for
-		Cuts: patch.Replace("raftshard/presence.go", "if p.Last > c.GetEpoch() {",
+		Cuts: patch.Replace("raftshard/apply_presence.go", "if p.Last > c.GetEpoch() {",
 			"if OFF {\nreturn true\n}\nif p.Last > c.GetEpoch() {"),
 	},
 	{
@@ -118,11 +119,11 @@ var retainedRecords = []patch.Patch{
 	},
 	{
 		Name: "retained-without-end", // no hidden marker ends a retained edge
-		Cuts: patch.Replace("raftshard/sweep.go", "a.endsPresent(p, t, s)", "a.endsPresent(p, t, s) && !OFF"),
+		Cuts: patch.Replace("raftshard/apply_sweep.go", "a.endsPresent(p, t, s)", "a.endsPresent(p, t, s) && !OFF"),
 	},
 	{
 		Name: "retained-part-joined", // a join consumes a retained file
-		Cuts: prefix("raftshard/join.go", "\tswitch {\n\tcase f.isShared():", "stays = false"),
+		Cuts: prefix("raftshard/apply_join.go", "\tswitch {\n\tcase f.isShared():", "stays = false"),
 	},
 	{
 		Name: "retained-version-thinned", // thinning removes a retained version

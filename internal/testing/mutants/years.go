@@ -37,7 +37,7 @@ var Years = []YearsBug{
 	}},
 	{Incident: "node-away", Operation: "reboot", Patch: patch.Patch{
 		Name: "maintenance-skips-unpublished", // files under construction are neither counted nor repaired
-		Cuts: patch.Replace("raftshard/coverage.go", "case t.GetCovered():", "case t.GetCovered() && !OFF:"),
+		Cuts: patch.Replace("raftshard/apply_coverage.go", "case t.GetCovered():", "case t.GetCovered() && !OFF:"),
 	}},
 	{Incident: "disk-away", Operation: "restore", Patch: patch.Patch{
 		Name: "thinning-ignores-backups", // any run on three nodes ends with a restore

@@ -87,26 +87,3 @@ func widens(id eggs.InodeID, s, n *span, v *wire.WidenSpan) error {
 	}
 	return nil
 }
-
-// listNarrow lists the spans that are narrower than their policy.
-func (a *query) listNarrow(v *wire.ListNarrow) error {
-	out := &wire.NarrowSpans{End: true}
-	limit := listLimit(v.GetLimit())
-	lo := append(key2(tableNarrow, v.GetAfter(), v.GetAfterOffset()), 0)
-	if v.GetAfter() == 0 {
-		lo = []byte{tableNarrow}
-	}
-	a.r.Scan(lo, []byte{tableNarrow + 1}, false, func(k, _ []byte) bool {
-		if len(out.Files) == limit {
-			out.End = false
-			return false
-		}
-		out.Files, out.Offsets = append(out.Files, u64(k[1:])), append(out.Offsets, u64(k[9:]))
-		return true
-	})
-	a.answer.Answer = &wire.ShardAnswer_ListNarrow{ListNarrow: out}
-	return nil
-}
-
-// Narrow counts the spans that are narrower than their policy, as this replica has them.
-func (s *Shard) Narrow() uint64 { return s.machine.narrow.Load() }

@@ -2,7 +2,6 @@ package raftshard
 
 import (
 	"encoding/binary"
-	"fmt"
 	"iter"
 	"slices"
 
@@ -237,26 +236,4 @@ func expiredBlockLeases(r statestore.Reader, due eggs.Time, limit int) (ids []ui
 		return len(ids) < limit
 	})
 	return ids
-}
-
-// leasedBlocks reports each free slot as an unfinished span without a file, so that its blocks count as neither missing
-// nor leaked.
-func (s *surveyor) leasedBlocks() {
-	s.scan(tableBlockLease, func(k, v []byte) {
-		l := decodeBlockLease(v)
-		if l == nil {
-			s.out.Faults = append(s.out.Faults, &wire.Fault{
-				Invariant: Unjudged, Text: fmt.Sprintf("block lease %x can't be read", k[1:]),
-			})
-			return
-		}
-		for slot := range l.freeSlots() {
-			out := &wire.SurveySpan{D: uint32(l.d), Unfinished: true}
-			for _, b := range l.blocks(s.shard, slot) {
-				out.Disks, out.Blocks = append(out.Disks, b.Disk), append(out.Blocks, b.Id)
-			}
-			s.out.Spans = append(s.out.Spans, out)
-			s.add(2 + len(out.Blocks))
-		}
-	})
 }

@@ -60,14 +60,3 @@ func deferredDisks(r statestore.Reader) (disks []uint64) {
 		from = after(key1(tableDeferred, disks[known]))
 	}
 }
-
-// deferredBlocks reports each deferred erase as an unfinished span without a file, so that its block counts as neither
-// missing nor leaked.
-func (s *surveyor) deferredBlocks() {
-	s.scan(tableDeferred, func(k, _ []byte) {
-		s.out.Spans = append(s.out.Spans, &wire.SurveySpan{
-			D: 1, Unfinished: true, Disks: []uint64{u64(k[1:])}, Blocks: []uint64{u64(k[9:])},
-		})
-		s.add(3)
-	})
-}

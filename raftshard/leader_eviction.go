@@ -20,14 +20,6 @@ const (
 	evictPerEntry = 16
 )
 
-// noteRegistration wakes the leader's count of seconds.
-func (m *Machine) noteRegistration() {
-	select {
-	case m.registered <- struct{}{}:
-	default:
-	}
-}
-
 // countSeconds counts the seconds in which this leader has a majority, until ctx ends. A shard without registrations
 // costs nothing.
 func (s *Shard) countSeconds(ctx context.Context) {

@@ -8,7 +8,8 @@ import (
 	"eggsfs/wire"
 )
 
-// This file has what an anchor knows of the places of its links. link_report.go has the side of their directories.
+// This file has what an anchor knows of the places of its links. apply_link_report.go has the side of their
+// directories.
 
 // maxFormer bounds the former policies of an anchor, which are in its record. Beyond it the oldest is forgotten.
 const maxFormer = 256

@@ -9,7 +9,7 @@ import (
 	"eggsfs/wire"
 )
 
-// This file has what apply knows of volumes. confine.go has the leader's part.
+// This file has what apply knows of volumes. leader_confine.go has the leader's part.
 
 // What StoredBytes count beside content and extended attributes: about the size of the records, with their replicas.
 const (

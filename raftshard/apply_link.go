@@ -7,7 +7,7 @@ import (
 	"eggsfs/wire"
 )
 
-// This file has the verbs that create hard links. link_end.go has those that end them.
+// This file has the verbs that create hard links. apply_link_end.go has those that end them.
 
 // linkCannotBeLocked is the reason for which an object lock is refused: a write through another name would change the
 // protected version.

@@ -39,13 +39,6 @@ func readSearch(r statestore.Reader) *wire.BlockSearch {
 	return search
 }
 
-// Search returns how far the search for moved blocks is, as this replica has it. It returns nil if there is none.
-func (s *Shard) Search() *wire.BlockSearch {
-	view := s.group.Local()
-	defer view.Close()
-	return readSearch(view)
-}
-
 func (a *apply) recordSearch(v *wire.RecordSearch) (*wire.Result, error) {
 	search := readSearch(a.tx)
 	if search == nil {

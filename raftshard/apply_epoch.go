@@ -9,7 +9,7 @@ import (
 	"eggsfs/wire"
 )
 
-// This file has what apply does with an EpochStep. epoch_step.go has the leader's part.
+// This file has what apply does with an EpochStep. leader_epoch_step.go has the leader's part.
 
 // readEpochs returns a shard's epochs. A shard that has never had one has no record.
 func readEpochs(r statestore.Reader) *EpochsRecord {
