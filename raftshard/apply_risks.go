@@ -162,3 +162,15 @@ func (a *apply) addTotal(risks safety.Risks, files, bytes int64) {
 	}
 	a.tx.Set(k, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(files)), uint64(bytes)))
 }
+
+func allRisks(r statestore.Reader) (all safety.Risks) {
+	riskTotals(r, func(risks safety.Risks, _, _ uint64) { all |= risks })
+	return all
+}
+
+func riskTotals(r statestore.Reader, f func(risks safety.Risks, files, bytes uint64)) {
+	r.Scan([]byte{tableRiskTotal}, []byte{tableRiskTotal + 1}, false, func(k, v []byte) bool {
+		f(safety.Risks(k[1]), u64(v), u64(v[8:]))
+		return true
+	})
+}

@@ -7,6 +7,9 @@ import (
 	"eggsfs/internal/raft/statestore"
 )
 
+// maxBehind is how many holders of one shard may write behind. A new leader asks each of them.
+const maxBehind = 1024
+
 // noteLeases notes in the state which leases a new leader must wait for.
 func (a *apply) noteLeases() {
 	e := a.entry

@@ -38,7 +38,7 @@
 //	prepare*.go  on the leader, before an entry is proposed
 //	leader_*.go  on the leader: leases, recalls, evictions, and whatever else it keeps in memory for one term
 //	query*.go    on the leader, for reads
-//	record_*.go  in all of those: records that they share
+//	record_*.go  in all of those: records that they share. request.go has the limits that they share
 //	check*.go    on any copy of a state: the invariants
 //
 // formats.go has the keys, records.proto the values, and shard.go takes the requests. old_data.go has both halves of

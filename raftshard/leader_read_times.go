@@ -15,8 +15,6 @@ import (
 // maxSuccessorSteps bounds the versions that one NoteReads follows beyond the first successor of each file.
 const maxSuccessorSteps = 4096
 
-func isNoteReads(v *wire.Verb) bool { return v.GetNoteReads() != nil }
-
 // doNoteReads is the leader's half of NoteReads. It logs only the files that are due, and one request at a time. So a
 // file costs one update a day, however many clients report it.
 func (s *Shard) doNoteReads(ctx context.Context, t *leaseTable, req *wire.ShardRequest) (*wire.ShardReply, error) {

@@ -11,9 +11,6 @@ import (
 	"eggsfs/wire"
 )
 
-// maxBehind is how many holders of one shard may write behind. A new leader asks each of them.
-const maxBehind = 1024
-
 // isBehind reports whether a new leader will wait for a holder's changes that are not sent.
 func (s *Shard) isBehind(t *leaseTable, holder uint64) bool {
 	t.mu.Lock()

@@ -164,6 +164,11 @@ func TestPure(t *testing.T) {
 		for _, f := range faults {
 			t.Error(f)
 		}
+		for decl := range reached {
+			if file := p.set.Position(decl.Pos()).Filename; leaderFile.MatchString(file) {
+				t.Errorf("%s is in %s, but Apply reaches it", decl.Name(), file)
+			}
+		}
 		methods := p.methods(t, dir, applier)
 		for _, name := range slices.Sorted(maps.Keys(methods)) {
 			if !reached[methods[name]] {
@@ -221,6 +226,7 @@ func TestShardFileNames(t *testing.T) {
 }
 
 var (
+	leaderFile   = regexp.MustCompile(`^raftshard/(prepare|leader|query)`)
 	applyMethod  = regexp.MustCompile(`(?m)^func \(\w+ \*?(apply|registrar|lessor)\)`)
 	leaderMethod = regexp.MustCompile(`(?m)^func \(\w+ \*?(Shard|preparation|query)\)`)
 )
