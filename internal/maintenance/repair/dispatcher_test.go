@@ -46,7 +46,7 @@ func TestFaultyWorker(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			setup := func(i int, c *nodeConfig) {
 				if i+1 == faulty {
-					c.client = stalledReads{blocks.OperatorOf(c.client)}
+					c.client = stalledReads{c.client}
 				}
 			}
 			simulate(t, setup, func(t *testing.T, s *simulation) {
@@ -215,7 +215,7 @@ func TestRetryDuringDrain(t *testing.T) {
 
 // failingQueries answers queries with the error of fail, if there is one.
 type failingQueries struct {
-	client.Operator
+	blocks.Operator
 	fail func(*wire.ShardQuery) error
 }
 

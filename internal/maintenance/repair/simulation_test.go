@@ -100,7 +100,7 @@ type simNode struct {
 
 // nodeConfig is what a test may change about a node.
 type nodeConfig struct {
-	client    client.Operator
+	client    blocks.Operator
 	worker    repair.WorkerConfig
 	scheduler repair.SchedulerConfig
 	local     bool // it does the work that it finds, as the command line does
