@@ -54,7 +54,7 @@ func (d *daemon) spillDir() string     { return filepath.Join(d.cfg.SpillDir, d.
 
 // writeKey replaces the key file atomically. A running daemon reads it for its next connection.
 func (d *daemon) writeKey(key string) error {
-	if err := durable.Replace(d.keyFile(), []byte(key), nil); err != nil {
+	if err := durable.ReplaceOwn(d.keyFile(), []byte(key)); err != nil {
 		return err
 	}
 	d.Key = key

@@ -23,6 +23,6 @@ func (e *diagnosis) undeclaredHardDisks() {
 	if found > 0 {
 		e.Notes = append(e.Notes, fmt.Sprintf("response times suggest hard disks for %s without a class, such as %s; "+
 			"if they are, declare --disk PATH,class=hdd, so that small files take fewer seeks to read",
-			display.Count(found, "disk"), first))
+			count(found, "disk"), first))
 	}
 }

@@ -28,7 +28,7 @@ func (e *diagnosis) refusedWrites() {
 	}
 	if unnamed > 0 {
 		e.Notes = append(e.Notes, fmt.Sprintf("mounts have refused %s to write-once files, and some programs ignore "+
-			"that error; 'eggs status' names them", display.Count(unnamed, "write")))
+			"that error; 'eggs status' names them", count(unnamed, "write")))
 	}
 	keys := slices.SortedFunc(maps.Keys(counts), func(a, b key) int {
 		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a.dir, b.dir), cmp.Compare(a.program, b.program))
@@ -45,10 +45,10 @@ func (e *diagnosis) refusedWrites() {
 		}
 		e.Notes = append(e.Notes, fmt.Sprintf("mounts have refused %s by %s in the write-once directory %s, and some "+
 			"programs ignore that error; to allow such writes: eggs policy set %s files=changeable",
-			display.Count(counts[k], "write"), program, display.Quote(k.dir), display.ShellWord(k.dir)))
+			count(counts[k], "write"), program, display.Quote(k.dir), display.ShellWord(k.dir)))
 	}
 	if rest > 0 {
 		e.Notes = append(e.Notes, fmt.Sprintf("mounts have refused %s to write-once files: see their logs",
-			display.Count(rest, "more write")))
+			count(rest, "more write")))
 	}
 }

@@ -66,7 +66,7 @@ func groupsHave(n int) string {
 	if n == 1 {
 		return "1 group has"
 	}
-	return display.Count(n, "group") + " have"
+	return count(n, "group") + " have"
 }
 
 // lackingNames lists for each node which of the groups it lacks. It lists them all, since the runbook needs them.

@@ -62,7 +62,7 @@ func stoppedReplicas(nodes []*wire.NodeStatus) map[uint32][]uint64 {
 // Abridged joins the first few of some groups' descriptions.
 func Abridged(groups []string) string {
 	if more := len(groups) - maxNamedGroups; more > 0 {
-		return strings.Join(groups[:maxNamedGroups], ", ") + " and " + display.Count(more, "other")
+		return strings.Join(groups[:maxNamedGroups], ", ") + " and " + count(more, "other")
 	}
 	return strings.Join(groups, ", ")
 }

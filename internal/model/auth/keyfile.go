@@ -108,10 +108,11 @@ func parseSecret(f []string) (*secret, string) {
 // UTF-8 or UTF-16.
 func PlainText(b []byte) ([]byte, error) {
 	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), b)
-	if err != nil || bytes.IndexByte(text, 0) >= 0 {
+	lacksMark := len(text) >= 2 && (text[0] == 0) != (text[1] == 0)
+	if err != nil || lacksMark {
 		return nil, errors.New("it can't be decoded: save it as UTF-8, or as UTF-16 with a byte-order mark")
 	}
-	return text, nil
+	return bytes.TrimSuffix(text, []byte("\ufffd")), nil // an odd byte after UTF-16, as from echo >>
 }
 
 // LoadKey reads a key file. It fails with Kind NotExist when there is none,

@@ -178,7 +178,7 @@ func (id *Identity) Advertised() string {
 
 // writeDurably replaces a private file. After a crash the file has either the old or the new content.
 func writeDurably(path string, b []byte) error {
-	if err := durable.Replace(path, b, nil); err != nil {
+	if err := durable.ReplaceOwn(path, b); err != nil {
 		return &eggs.Error{Op: "node.Write", Name: path, Kind: eggs.IO, Err: err}
 	}
 	return nil

@@ -66,8 +66,7 @@ func TestFailedWrite(t *testing.T) {
 	data := t.TempDir()
 	d, err := openDataDir(t, config.Config{Data: data, BlockServices: 1})
 	require.NoError(t, err)
-	before, obstacle := d.Identity(), identityPath(data)
-	require.NoError(t, os.Remove(obstacle))
+	before, obstacle := d.Identity(), identityPath(data)+".new"
 	require.NoError(t, os.Mkdir(obstacle, 0o700))
 	if _, err := d.AdvanceEpoch(0); err == nil || d.Identity().Epoch != 0 {
 		t.Errorf("epoch %d after %v", d.Identity().Epoch, err)

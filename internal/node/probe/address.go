@@ -11,8 +11,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-
-	"github.com/prometheus/procfs"
 )
 
 // netInterface has what matters of a network interface when an address for others is chosen.
@@ -109,28 +107,29 @@ func interfaces() []netInterface {
 
 // defaultRoute returns the interface of the default route, or "" without one.
 func defaultRoute() string {
-	var four []procfs.NetRouteLine
-	if proc, err := procfs.NewDefaultFS(); err == nil {
-		four, _ = proc.NetRoute()
-	}
+	four, _ := os.ReadFile("/proc/net/route")
 	six, _ := os.ReadFile("/proc/net/ipv6_route")
 	return cmp.Or(routeOf(four), routeOf6(six))
 }
 
-// routeOf returns the interface of the default route with the least metric.
-func routeOf(table []procfs.NetRouteLine) string {
-	var best procfs.NetRouteLine
-	for _, r := range table {
-		isDefault := r.Destination == 0 && r.Mask == 0
-		if isDefault && (best.Iface == "" || r.Metric < best.Metric) {
-			best = r
+// routeOf reads /proc/net/route: interface, destination, gateway, flags, count, use, metric, mask …
+// Package procfs refuses the whole table if a metric is negative, as older kernels print those above 2^31.
+func routeOf(table []byte) string {
+	name, least := "", ""
+	for in := bufio.NewScanner(bytes.NewReader(table)); in.Scan(); {
+		f := strings.Fields(in.Text())
+		if len(f) < 8 || f[1] != "00000000" || f[7] != "00000000" {
+			continue
+		}
+		if metric := fmt.Sprintf("%12s", f[6]); name == "" || metric < least {
+			name, least = f[0], metric
 		}
 	}
-	return best.Iface
+	return name
 }
 
 // routeOf6 reads /proc/net/ipv6_route: destination, its length, source, its length, gateway, … and interface last.
-// Routes that lead nowhere are on lo. Package procfs has no parser for it.
+// Routes that lead nowhere are on lo.
 func routeOf6(table []byte) string {
 	for in := bufio.NewScanner(bytes.NewReader(table)); in.Scan(); {
 		f := strings.Fields(in.Text())

@@ -4,8 +4,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-
-	"github.com/prometheus/procfs"
 )
 
 // TestPickAddress: a node that listens on 0.0.0.0 must tell others an address of its machine. They used to dial
@@ -49,16 +47,17 @@ func TestPickAddress(t *testing.T) {
 
 // TestDefaultRoute reads the kernel's tables as they are printed.
 func TestDefaultRoute(t *testing.T) {
-	four := []procfs.NetRouteLine{
-		{Iface: "wlan0", Metric: 600},
-		{Iface: "eth0", Metric: 100},
-		{Iface: "eth1", Destination: 0x0002A8C0, Mask: 0x00FFFFFF, Metric: 10},
-	}
+	const four = `Iface	Destination	Gateway 	Flags	RefCnt	Use	Metric	Mask		MTU	Window	IRTT
+wlan0	00000000	0102A8C0	0003	0	0	600	00000000	0	0	0
+eth0	00000000	0102A8C0	0003	0	0	100	00000000	0	0	0
+eth1	0002A8C0	00000000	0001	0	0	10	00FFFFFF	0	0	0
+*	00000000	00000000	0201	0	0	-16769024	00000000	0	0	0
+`
 	const zero = "00000000000000000000000000000000"
 	const six = "fe80" + zero + " 40 " + zero + " 00 " + zero + " 00000100 00000001 00000000 00000001     eth1\n" +
 		zero + " 00 " + zero + " 00 " + zero + " ffffffff 00000001 00000000 00200200       lo\n" +
 		zero + " 00 " + zero + " 00 " + zero + " 00000400 00000001 00000000 00000003     eth0\n"
-	if a, b := routeOf(four), routeOf6([]byte(six)); a != "eth0" || b != "eth0" {
+	if a, b := routeOf([]byte(four)), routeOf6([]byte(six)); a != "eth0" || b != "eth0" {
 		t.Errorf("got %q and %q, want eth0 twice", a, b)
 	}
 }
