@@ -42,7 +42,7 @@
 //	check*.go    on any copy of a state: the invariants
 //
 // formats.go has the keys, records.proto the values, and shard.go takes the requests. old_data.go has both halves of
-// each migration. The remaining files read or mend a whole state, for backups, checks and salvage.
+// each migration. The remaining files read or edit a whole state, for backups, checks and salvage.
 //
 // # What ends when
 //

@@ -213,7 +213,11 @@ func TestShardFileNames(t *testing.T) {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		applies, leads := applyMethod.Match(text), leaderMethod.Match(text)
-		if named := strings.HasPrefix(name, "apply"); applies && !named || leads && named {
+		misplaced := applies
+		if strings.HasPrefix(name, "apply") {
+			misplaced = leads
+		}
+		if misplaced {
 			t.Errorf("raftshard/%s: methods of apply belong in apply_*.go, and those of the leader elsewhere", name)
 		}
 		if applies {
