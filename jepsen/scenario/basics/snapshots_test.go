@@ -2,6 +2,7 @@ package basics
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,7 +57,9 @@ func TestSnapshots(t *testing.T) {
 	scenario.Run(t, c, "undelete", "--at", at, "/tree/sub/deep/blocks")
 	scenario.Sh(t, "cmp %s/sub/deep/blocks %s/tree/sub/deep/blocks; test ! -e %[2]s/tree/big", src, mnt)
 	scenario.Sh(t, "rm -r %s/tree", mnt)
-	if back := scenario.Run(t, c, undelete...); back != would || strings.Count(back, "\n") != 8 {
+	back := scenario.Run(t, c, undelete...)
+	restored, announced := slices.Sorted(strings.Lines(back)), slices.Sorted(strings.Lines(would)) // in any order
+	if !slices.Equal(restored, announced) || len(restored) != 8 {
 		t.Errorf("came back:\n%sthe dry run had said:\n%s", back, would)
 	}
 	same(t, src, mnt+"/tree")
