@@ -63,6 +63,7 @@ func (Threads) Gone(uint32) bool                            { return false }
 func (Threads) Forks() uint64                               { return 0 }
 func (Threads) MayOpenToWrite(uint32) bool                  { return false }
 func (Threads) OverridesAppend(uint32) bool                 { return false }
+func (Threads) WriteSize(uint32) int64                      { return 0 }
 func (Threads) Groups(_, _ uint32) ([]uint32, bool)         { return nil, false }
 func (Threads) Mapped([]uint32, uint64) bool                { return false }
 func (Threads) MappedInodes(uint32) (map[uint64]bool, bool) { return map[uint64]bool{}, true }

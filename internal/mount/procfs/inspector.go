@@ -93,3 +93,4 @@ func (*Inspector) Related(pid uint32, to []uint32) bool       { return Related(p
 func (*Inspector) Groups(thread, uid uint32) ([]uint32, bool) { return Groups(thread, uid) }
 func (*Inspector) Gone(pid uint32) bool                       { return Gone(pid) }
 func (*Inspector) OverridesAppend(thread uint32) bool         { return OverridesAppend(thread) }
+func (*Inspector) WriteSize(thread uint32) int64              { return WriteSize(thread) }

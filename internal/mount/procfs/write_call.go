@@ -27,3 +27,14 @@ func InWrite(thread uint32) (is, known bool) {
 	}
 	return false, number == unix.SYS_FTRUNCATE
 }
+
+// WriteSize returns the number of bytes of the write(2) or pwrite(2) for which a thread has sent a FUSE request. It
+// returns 0 for any other call, and if the thread's calls are hidden from the mount.
+func WriteSize(thread uint32) int64 {
+	call := awaitSyscall(thread) // number, fd, buffer, count
+	if len(call) < 4 || call[0] != strconv.Itoa(unix.SYS_WRITE) && call[0] != strconv.Itoa(unix.SYS_PWRITE64) {
+		return 0
+	}
+	size, _ := strconv.ParseInt(call[3], 0, 64)
+	return size
+}

@@ -40,6 +40,7 @@ type blind struct{ *procfs.Inspector }
 func (blind) MappedInodes(uint32) (map[uint64]bool, bool) { return map[uint64]bool{}, true }
 
 func (blind) Mapped([]uint32, uint64) bool          { return false }
+func (blind) WriteSize(uint32) int64                { return 0 }
 func (blind) Forks() uint64                         { return 0 }
 func (blind) ParentOf(uint32) uint32                { return 0 }
 func (blind) ProcessOf(thread uint32) uint32        { return thread }

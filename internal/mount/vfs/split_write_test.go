@@ -342,3 +342,84 @@ func TestUnlockWaitsForAppend(t *testing.T) {
 		})
 	}
 }
+
+// sizedCalls shows every thread in a write(2) of one size.
+type sizedCalls struct {
+	blind
+	size int
+}
+
+func (p sizedCalls) WriteSize(uint32) int64 { return int64(p.size) }
+
+// TestStalledWriterKeepsItsLine: on an overloaded machine the second request of an append came seconds after the first.
+// A recall had that one published meanwhile, and another mount's line came between the two.
+func TestStalledWriterKeepsItsLine(t *testing.T) {
+	page := os.Getpagesize()
+	for name, requests := range map[string][]int{
+		"two requests":   {page - len("one\n"), 2},
+		"three requests": {page - len("one\n"), MaxWrite, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runTwo(t, true, func(a, b *testFS) {
+				h, line := a.open("log", toAppend), ""
+				a.append(h, "one\n")
+				for _, n := range requests {
+					line += strings.Repeat("a", n)
+				}
+				a.procs = sizedCalls{size: len(line)}
+				var other sync.WaitGroup
+				off := int64(len("one\n"))
+				for i, n := range requests {
+					a.ok(h.Write(Caller{PID: 10}, []byte(line[:n]), off, toAppend, false))
+					off += int64(n)
+					if i == 0 {
+						other.Go(func() { b.appendLine("log", "two\n") })
+					}
+					time.Sleep(splitWriteTime * 3 / 2)
+				}
+				other.Wait()
+				a.closeFile(h)
+				a.published("log", "one\n"+line+"two\n")
+			})
+		})
+	}
+}
+
+// TestAppendOfKnownSize: a close does not wait after a complete append, nor without limit for an incomplete one.
+func TestAppendOfKnownSize(t *testing.T) {
+	for missing, waits := range map[int]time.Duration{0: 0, 1: maxStallTime} {
+		runChangeable(t, func(m *testFS) {
+			writer, closer := m.open("log", toAppend), m.open("log", toAppend)
+			m.append(closer, "one\n")
+			m.procs = sizedCalls{size: os.Getpagesize() - len("one\n") + missing}
+			content, start := m.beginAppend(writer, "one\n", os.Getpagesize()), time.Now()
+			m.closeFile(closer)
+			if waited := time.Since(start); waited < waits || waited > waits+fewRequests {
+				t.Errorf("with %d bytes missing, the close has waited for %v, want %v", missing, waited, waits)
+			}
+			m.published("log", content)
+		})
+	}
+}
+
+// TestPollWhileWriteAwaitsLease: the second request of a write(2) waited for another mount, and a poll published the
+// first one alone.
+func TestPollWhileWriteAwaitsLease(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		page := os.Getpagesize()
+		x, y := a.open("f", unix.O_RDWR), b.open("f", unix.O_RDWR)
+		b.writeAt(y, page, "-")
+		a.writeAt(x, page-1, "A")
+		y.file.io.Lock() // so it answers no recall
+		var rest sync.WaitGroup
+		rest.Go(func() { a.writeAt(x, page, "A") })
+		time.Sleep(pauseTime)
+		x.file.io.Lock()
+		if x.file.awaitWriteEnd() {
+			t.Error("the write counts as complete")
+		}
+		x.file.io.Unlock()
+		y.file.io.Unlock()
+		rest.Wait()
+	})
+}

@@ -175,6 +175,7 @@ func (k *kernel) ParentOf(uint32) uint32                { return 0 }
 func (k *kernel) SameProcess(a, b uint32) bool          { return a == b }
 func (k *kernel) Related(pid uint32, to []uint32) bool  { return slices.Contains(to, pid) }
 func (k *kernel) OverridesAppend(uint32) bool           { return false }
+func (k *kernel) WriteSize(uint32) int64                { return 0 }
 func (k *kernel) Groups(_, _ uint32) ([]uint32, bool)   { return nil, true }
 func (k *kernel) MayOpenToWrite(uint32) bool            { return true }
 func (k *kernel) Forks() uint64                         { return 0 }

@@ -298,6 +298,7 @@ func (noKernel) SameProcess(a, b uint32) bool                { return a == b }
 func (noKernel) Related(pid uint32, to []uint32) bool        { return slices.Contains(to, pid) }
 func (noKernel) Gone(uint32) bool                            { return false }
 func (noKernel) OverridesAppend(uint32) bool                 { return false }
+func (noKernel) WriteSize(uint32) int64                      { return 0 }
 func (noKernel) Groups(_, _ uint32) ([]uint32, bool)         { return nil, true }
 func (noKernel) Forks() uint64                               { return 0 }
 func (noKernel) Mapped([]uint32, uint64) bool                { return false }
