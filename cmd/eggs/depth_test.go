@@ -72,6 +72,7 @@ func TestRequestsAreLinearInDepth(t *testing.T) {
 			s := newMountScript(t)
 			below := strings.Repeat("/c", depth)
 			s.chain(s.attr("/home").ID, depth)
+			s.run(cli.ExitOK, "policy set --yes /home quota=1TiB") // commands look for the path of a quota
 			mount := s.mount(fuse.Config{})
 			for i, line := range lines {
 				line, fails := strings.CutPrefix(line, "!")

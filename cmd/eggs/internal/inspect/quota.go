@@ -56,16 +56,21 @@ func QuotasOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID)
 
 // pathsAbove returns a function that finds the path of a directory at or above p, unless p leads through a symlink.
 func pathsAbove(ctx context.Context, c *client.Client, p string) func(eggs.InodeID) string {
-	return func(id eggs.InodeID) string {
-		for at := path.Clean(p); ; at = path.Dir(at) {
-			if a, err := c.Walk(ctx, at); err == nil && a.ID == id {
-				return at
-			}
-			if at == "/" {
-				return ""
-			}
+	p = path.Clean(p)
+	paths := map[eggs.InodeID]string{c.Root(): "/"}
+	dir, end := c.Root(), 0
+	for name := range strings.SplitSeq(p[1:], "/") {
+		end += len("/") + len(name)
+		e, err := c.Lookup(ctx, dir, name)
+		dir = e.Target
+		if err != nil || !dir.IsDir() { // a symlink
+			a, _ := c.Walk(ctx, p[:end]+"/.")
+			dir = a.ID
+			continue
 		}
+		paths[dir] = p[:end]
 	}
+	return func(id eggs.InodeID) string { return paths[id] }
 }
 
 // quotaLines converts quotas. pathOf returns "" for a directory whose path is not known.

@@ -114,6 +114,13 @@ func (t Table) resolve(p string) string {
 
 // mountOf returns the mount that shows a clean path, or nil. local reports whether the whole path is in localTypes.
 func (t Table) mountOf(p string) (top *mountinfo.Info, local bool) {
+	longest := 0
+	for _, m := range t {
+		longest = max(longest, len(m.Mountpoint))
+	}
+	if len(p) > longest+1 { // no mount point lies deeper, and resolve asks for each directory of a path
+		p = path.Dir(p[:longest+1])
+	}
 	local = true
 	if p != "/" {
 		top, local = t.mountOf(path.Dir(p))
