@@ -75,9 +75,10 @@ func (a *answer) read(f *os.File) ([]byte, error) {
 	return b, nil
 }
 
-// lineOf returns a unique line of a log. The upper half of id is the writer, the lower half its line count.
+// lineOf returns a unique line of a log. The upper half of id is the writer, the lower half its line count. About
+// half of the lines cross a page boundary, at which the kernel splits the write.
 func lineOf(id uint64) []byte {
-	return fmt.Appendf(nil, "%d %x\n", id, bytesOf(fmt.Sprint(id), int(id*37%300)))
+	return fmt.Appendf(nil, "%d %x\n", id, bytesOf(fmt.Sprint(id), int(id*37%1900)))
 }
 
 // parseLines returns the lines of a log, and describes the first invalid one.

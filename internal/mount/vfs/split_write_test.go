@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/spool"
 )
 
 // pollBetween sends a write request, starts a poll, and calls rest once the poll has ended or waits. The file has been
@@ -421,5 +423,31 @@ func TestPollWhileWriteAwaitsLease(t *testing.T) {
 		x.file.io.Unlock()
 		y.file.io.Unlock()
 		rest.Wait()
+	})
+}
+
+// TestLineAwaitsLocalSpace: the second request of an append had to wait for local space, but counted as served. A
+// recall published the first one meanwhile, and another mount's line came between the two.
+func TestLineAwaitsLocalSpace(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		h, old := a.open("log", toAppend), strings.Repeat("one\n", 1<<18+1)
+		a.append(h, old)
+		a.ok(h.Fsync())
+		end := int64(MaxWrite + os.Getpagesize())
+		content, rest := a.beginAppend(h, old, int(end)), strings.Repeat("b", MaxWrite/2)+"\n"
+		a.config.Limits.SpillMax = 4096
+		if err := h.file.write(origin{h: h}, []byte(rest), end, true, false); !errors.Is(err, spool.ErrLocalSpace) {
+			t.Fatalf("the second request has ended with %v", err)
+		}
+		var other sync.WaitGroup
+		other.Go(func() {
+			b.closeFile(b.open("log", unix.O_RDONLY)) // it asks for the lines
+			b.appendLine("log", "two\n")
+		})
+		time.Sleep(splitWriteTime * 3 / 2)
+		a.ok(h.Write(Caller{}, []byte(rest), end, toAppend, false))
+		other.Wait()
+		a.closeFile(h)
+		a.published("log", content+rest+"two\n")
 	})
 }
