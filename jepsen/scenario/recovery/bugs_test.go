@@ -128,19 +128,28 @@ func TestOneBug(t *testing.T) {
 
 // TestNodeTriesAgain: a single node restarts for its stopped replica, without a service manager. It stays the same
 // process with the same program, also if that was replaced. It waits while its settings are wrong or its key is gone.
+// It survives a CPU profile.
 func TestNodeTriesAgain(t *testing.T) {
 	needs.Time(t)
 	dir, bin := t.TempDir(), buildWithPanics(t)
 	traces := filepath.Join(dir, "traces")
 	require.NoError(t, os.WriteFile(traces, nil, 0o600))
+	profiler, err := cluster.FreeAddr()
+	require.NoError(t, err)
+	scenario.Sh(t, "echo 'pprof: %s' >%s/good.yaml", profiler, dir)
 	start := func(settings string) *cluster.Cluster {
-		scenario.Sh(t, "echo 'reserve: 1 MiB' >%s/%s", dir, settings)
+		scenario.Sh(t, "echo 'reserve: 1 MiB' >>%s/%s", dir, settings)
 		return scenario.StartBelow(t, os.TempDir(), cluster.Config{
 			Bin: bin, Nodes: 1, Args: []string{"--config", filepath.Join(dir, settings)},
 			Env: []string{patch.Variable + "=" + mutants.Panics.Name, programs.TracesVariable + "=" + traces},
 		})
 	}
 	good, edited, keyless := start("good.yaml"), start("edited.yaml"), start("keyless.yaml")
+	go func() { // its timer outlived exec(2), and killed the new program
+		if r, err := http.Get("http://" + profiler + "/debug/pprof/profile?seconds=600"); err == nil {
+			r.Body.Close()
+		}
+	}()
 	key := keyless.Key()
 	scenario.Sh(t, "echo 'reserv: 1 MiB' >%s/edited.yaml; ln -sf /bin/false %s/eggsnode", dir, bin)
 	for _, c := range []*cluster.Cluster{good, edited, keyless} {
@@ -160,6 +169,11 @@ func TestNodeTriesAgain(t *testing.T) {
 	scenario.Sh(t, "mv %s.away %[1]s", key)
 	scenario.WaitOutput(t, good, ", last for a bug in raftshard", "status")
 	scenario.WaitOutput(t, good, "a bug has stopped 1 of 257 groups", "status")
+	// The counter began anew, so the alert missed a bug that the restart had cured.
+	metrics := scenario.Sh(t, "curl -fsS --noproxy '*' http://%s/metrics", good.Nodes()[0].HTTP)
+	if !regexp.MustCompile(`(?m)^eggsfs_node_bugs_total\S* ([2-9]|\d\d+)$`).MatchString(metrics) {
+		t.Error("eggsfs_node_bugs_total lacks the bug from before the restart")
+	}
 	if name := scenario.Sh(t, "cat /proc/%d/comm", good.Nodes()[0].PID()); strings.TrimSpace(name) != "eggsnode" {
 		t.Errorf("the process is called %q", name)
 	}
