@@ -14,13 +14,13 @@ import (
 // sizedCluster is an example of the sizing guide.
 type sizedCluster struct {
 	nodes, disksEach int
-	capacity         float64 // of a disk, in bytes
+	stored           float64 // bytes on a disk
 	data             int64   // blocks of a span
 }
 
 // rebuild returns the time for some lost disks, which the repair rate or the network decides.
 func (c sizedCluster) rebuild(lost int, blockSize int64) string {
-	transfers := float64(lost) * 0.8 * c.capacity / float64(blockSize) * float64(c.data+1)
+	transfers := float64(lost) * c.stored / float64(blockSize) * float64(c.data+1)
 	rate := diskqueue.Rate{Bytes: diskqueue.RepairRate(0, c.disksEach), Spinning: true}
 	onDisks := rate.Duration(diskqueue.CostOf(blockSize, blockSize)).Seconds() / float64(c.nodes*c.disksEach-lost)
 	onLinks := float64(blockSize) / networkSpeed / float64(c.nodes-lost/c.disksEach)
@@ -42,7 +42,7 @@ func TestSizingGuide(t *testing.T) {
 	reference, err := os.ReadFile("../../../docs/reference/repair.md")
 	require.NoError(t, err)
 	pages := string(guide) + string(reference)
-	small, medium, large := sizedCluster{4, 4, 12e12, 4}, sizedCluster{12, 16, 20e12, 4}, sizedCluster{120, 36, 20e12, 10}
+	examples := []sizedCluster{{4, 4, 0.6 * 16e12, 4}, {12, 16, 0.8 * 20e12, 4}, {120, 36, 0.8 * 20e12, 10}}
 	rows := map[string][]string{}
 	add := func(row, cell string) { rows[row] = append(rows[row], cell) }
 	for _, cost := range []time.Duration{
@@ -50,14 +50,10 @@ func TestSizingGuide(t *testing.T) {
 	} {
 		add("time of all disks for each rebuilt MiB", fmt.Sprint(cost.Milliseconds(), " ms"))
 	}
-	for _, c := range []sizedCluster{small, medium, large} {
+	for _, c := range examples {
 		for what, size := range map[string]int64{"full spans": spanSize / c.data, "blocks of 1 MiB": 1 << 20} {
 			add("rebuilding a disk: "+what, c.rebuild(1, size))
-			if c == small {
-				add("rebuilding a node: "+what, "too little free space: replace it")
-			} else {
-				add("rebuilding a node: "+what, c.rebuild(c.disksEach, size))
-			}
+			add("rebuilding a node: "+what, c.rebuild(c.disksEach, size))
 		}
 	}
 	for name, cells := range rows {
