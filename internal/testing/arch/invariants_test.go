@@ -26,10 +26,9 @@ func hasTest(t *testing.T, pkg, name string) bool {
 
 var invariant = regexp.MustCompile(`(?m)^\| (\d+) \| .* \| (.*) \|$`)
 
-// TestInvariants checks that the tests exist that docs/internals/testing.md names for each invariant.
+// TestInvariants checks that the tests exist that docs/internals/invariants.md names for each invariant.
 func TestInvariants(t *testing.T) {
-	_, table, _ := strings.Cut(read(t, "docs/internals/testing.md"), "\n## Invariants\n")
-	rows := invariant.FindAllStringSubmatch(table, -1)
+	rows := invariant.FindAllStringSubmatch(read(t, "docs/internals/invariants.md"), -1)
 	if len(rows) < 48 {
 		t.Errorf("%d invariants are listed, and there are 48", len(rows))
 	}

@@ -22,6 +22,20 @@
 //
 //	make sim SUITE=month RUNS=10
 //
+// It keeps three homes busy for 30 days. Each has a quota of 8 MiB, a budget of 16 MiB and seven days' retention. All
+// users edit and delete texts. The first home has a checkpoint under one name, and a database. The second has numbered
+// checkpoints, seven daily snapshots that retain more than the budget, and two jobs of six days. The third has a build
+// loop, environments of hard links, and a daily download that exceeds the quota. The test checks these properties:
+//
+//   - Only the download is refused.
+//   - The blocks of all homes together stay within the parity times this sum: the current files, the budgets, what has
+//     ended within 21 minutes, and what snapshots retain.
+//   - Each text returns six days after its deletion.
+//   - Each job reads its open inputs to the end, although they have lost their names and the budget has erased them.
+//
+// `make check` runs one seed. It also checks that the month fails with the limit stored in place of the budget, and
+// without either.
+//
 // # One call at a time
 //
 // TestModel compares each result with a reference model:

@@ -58,7 +58,7 @@
 //
 //	make sim SEED=n      runs it again
 //
-// It prints the end of its trace, then each broken invariant with its number (docs/internals/testing.md lists them) and
+// It prints the end of its trace, then each broken invariant with its number (see docs/internals/invariants.md) and
 // the time. A line of the trace is a message that arrived: when, how long the server worked on it, who sent it to which
 // group, and its content; the answer is below. Read backwards from the fault: which request made the state wrong, and
 // what responses had its sender got? To see more, add a print anywhere: it changes nothing in the run.
