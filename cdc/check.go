@@ -12,7 +12,7 @@ import (
 
 // Check checks the invariants that the CDC's keys show by themselves, and returns at most maxFaults violations. It
 // reads everything: it is for tests, for restore and for the operator's check. The numbers are those of
-// docs/internals/testing.md.
+// docs/internals/invariants.md.
 func Check(r statestore.Reader) []*wire.Fault {
 	c := &checker{r: r, state: loadState(r)}
 	c.parentMap()

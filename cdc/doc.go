@@ -99,7 +99,7 @@
 // # Transactions
 //
 // Each is written as its steps (stage: verb at shard), its refusals, and why the
-// invariants hold at every instant. Numbers are those of docs/internals/testing.md.
+// invariants hold at every instant. Numbers are those of docs/internals/invariants.md.
 //
 //	mkdir           1 CreateDirectory at the new id's shard, owner set; see "Preallocated inodes"
 //	                2 CreateEdge at the parent's shard: the moment it exists

@@ -29,7 +29,7 @@
 //
 // # What is checked
 //
-// Faults have the numbers of the system's invariants, as docs/internals/testing.md lists them. raftshard.Check and
+// Faults have the numbers of the system's invariants, as docs/internals/invariants.md lists them. raftshard.Check and
 // cdc.Check check those of one group, and this package the others.
 //
 // Notes are no faults: blocks on disks that are leaving, and spans with too many blocks in a failure domain, which the

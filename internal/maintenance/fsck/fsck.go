@@ -40,7 +40,7 @@ const maxExamples = 20
 
 // Fault is all cases of one fault.
 type Fault struct {
-	Invariant uint32   `json:"invariant"` // its number in docs/internals/testing.md
+	Invariant uint32   `json:"invariant"` // its number in docs/internals/invariants.md
 	What      string   `json:"what"`
 	Count     int      `json:"count"`
 	Repaired  int      `json:"repaired"`
