@@ -147,6 +147,11 @@ func (r *round) endOnPanic(ctx context.Context, f func()) {
 	}
 }
 
+// foundNothing reports whether a round that has ended had no span to repair, and has left none for later.
+func (r *round) foundNothing() bool {
+	return r.done == 0 && r.failed == nil && r.noSpace == nil && !r.skipped
+}
+
 func (r *round) busy() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -105,6 +105,7 @@ type Scheduler struct {
 
 	mu       sync.Mutex
 	notified map[string]time.Time // by kind of error: when the last event was sent
+	warned   bool                 // the last event was about an error
 }
 
 // SchedulerStats counts what a Scheduler has found. New blocks and lost spans are counted by the Worker that does the
@@ -182,6 +183,9 @@ func (sc *Scheduler) runRounds(ctx context.Context) {
 		err := bug.Contain(ctx, func() error {
 			err := r.run(ctx)
 			sc.waiting.settle(r)
+			if err == nil && r.foundNothing() && sc.Waiting().Spans == 0 {
+				sc.notifyCaughtUp()
+			}
 			return err
 		})
 		if err != nil && ctx.Err() == nil {
@@ -274,9 +278,21 @@ func (sc *Scheduler) notify(err error) {
 	due := time.Since(sc.notified[kind]) > notifyEvery
 	if due {
 		sc.notified[kind] = time.Now()
+		sc.warned = true
 	}
 	sc.mu.Unlock()
 	if due {
 		sc.cfg.Event("warn", fmt.Sprintf("blocks could not be rebuilt, retrying: %v", err))
+	}
+}
+
+// notifyCaughtUp sends an event if the last one was about an error, which would otherwise seem to last.
+func (sc *Scheduler) notifyCaughtUp() {
+	sc.mu.Lock()
+	warned := sc.warned
+	sc.warned = false
+	sc.mu.Unlock()
+	if warned {
+		sc.cfg.Event("info", "repair has caught up: no block waits for a retry in the shards that this node leads")
 	}
 }
