@@ -47,8 +47,11 @@ func shownTime(t eggs.Time) string { return cli.FormatChangeTime(new(t.Std().UTC
 func (r *undeleteReport) offerEvents(p string, report undelete.Report) {
 	rows := report.Events
 	if undone := report.Undone; undone.Began != 0 {
-		r.o.Say("%s: the event of %s by %s had %s", cli.Quoted(p), shownTime(undone.Began),
-			display.Cell(undone.Program),
+		by := ""
+		if undone.Program != "" { // it may be hidden from this user
+			by = " by " + display.Cell(undone.Program)
+		}
+		r.o.Say("%s: the event of %s%s had %s", cli.Quoted(p), shownTime(undone.Began), by,
 			display.Count(undone.Entries, "entry"))
 		if undone.Blocked = r.taken; r.taken > 0 {
 			rows = append([]undelete.Event{undone}, rows...)

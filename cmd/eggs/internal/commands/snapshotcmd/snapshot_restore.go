@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/spill"
@@ -60,6 +61,7 @@ only what still differs.
 	}
 	cmd.Flags().Var((*cli.TargetFlag)(&to), "to", "restore into `DIR` instead of in place")
 	cli.AddDryRunFlag(cmd.Flags(), &dryRun, "list what would be done, and change nothing")
+	cmd.Flags().BoolP("yes", "y", false, "accepted for scripts; restore never asks, since it can be undone")
 	return cmd
 }
 
@@ -332,7 +334,8 @@ func (r *snapshotRestore) finish(ctx context.Context, name string, err error) er
 	}
 	// After a failure, that snapshot may have the only readable version of a file.
 	if err == nil && r.before != nil && n.Replaced+n.Removed > 0 {
-		r.o.Say("to free the replaced files early, remove the snapshot %s and run 'eggs gc --now'", n.Before)
+		r.o.Say("to free the replaced files early, remove the snapshot %s and run 'eggs gc --now %s'", n.Before,
+			display.ShellWord(r.path))
 	}
 	if ctx.Err() != nil {
 		r.o.Say("the same command again restores what is missing")
