@@ -24,8 +24,9 @@ func lnCommand(o *cli.Options) *cobra.Command {
 a directory. It never replaces a name. With -s it creates a symlink whose target is SOURCE.
 
 All names of a file share its content and attributes, and a write on a mount shows under each.
-S3, 'eggs put' and 'eggs cp' replace only the name that they are given. The file keeps the
-policies that its directory had at its first link; 'eggs policy set FILE' changes them.
+S3, 'eggs put' and 'eggs cp' replace only the name that they are given. The file follows the
+policies of the directories of all its names, and has the longest retention and the most parity
+among them. 'eggs policy get FILE' shows the result.
 
 ` + cli.ExitCodes,
 		Example: `  eggs ln /runs/42/model.bin /models/best.bin
