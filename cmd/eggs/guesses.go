@@ -12,10 +12,10 @@ import (
 var guesses = map[string]string{
 	"mount": "eggsfuse mounts the file system: eggsfuse ADDR MOUNTPOINT",
 	"quota": "'eggs policy set DIR quota=SIZE' sets a quota, and 'eggs df DIR' shows it",
-	"list":  "use 'eggs ls'", "remove": "use 'eggs rm'", "delete": "use 'eggs rm'",
-	"disk remove": "use 'eggs disk drain', and then 'eggs disk retire'",
-	"disk delete": "use 'eggs disk drain', and then 'eggs disk retire'",
-	"key remove":  "use 'eggs key revoke'", "key delete": "use 'eggs key revoke'",
+	"list":  "use 'eggs ls'", "remove": "use 'eggs rm PATH'", "delete": "use 'eggs rm PATH'",
+	"disk remove": "use 'eggs disk drain DISK', and then 'eggs disk retire DISK'",
+	"disk delete": "use 'eggs disk drain DISK', and then 'eggs disk retire DISK'",
+	"key remove":  "use 'eggs key revoke NAME'", "key delete": "use 'eggs key revoke NAME'",
 }
 
 // unknownCommand is the error for a word that is no command below parent.

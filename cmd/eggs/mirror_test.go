@@ -80,7 +80,7 @@ func TestMirrorCommands(t *testing.T) {
 	b.run(cli.ExitNotFound, "mirror promote /v", "/v: the volume follows no source")
 
 	b.run(cli.ExitOK, "mirror follow --max-lag 2h /v "+a.source+"typo", "is read-only")
-	b.run(cli.ExitOK, "mirror follow /v "+a.source, "start 'eggs mirror run' again")
+	b.run(cli.ExitOK, "mirror follow /v "+a.source, "start 'eggs mirror run /v --source-key-file FILE' again")
 	b.run(cli.ExitOK, "mirror list", "2h new "+a.source+" /v")
 	b.run(cli.ExitFailure, "mkdir /v/d", "read-only")
 	b.run(cli.ExitPermission, "mirror run /v"+b.key, "connecting to the source at")

@@ -140,7 +140,7 @@ func TestReadAtSnapshot(t *testing.T) {
 	s.run(cli.ExitOK, "stat --at a /p/d/sub/f /p/d", "links 2 ", "mode 0640", "size 3")
 	s.run(cli.ExitOK, "find /p/d /other -at a -name g", "/p/d/sub/g")
 	s.run(cli.ExitUsage, "ls --at a/b /p", "bad snapshot name")
-	s.run(cli.ExitUsage, "undelete --at a /p/d/sub", "use 'eggs snapshot restore'")
+	s.run(cli.ExitUsage, "undelete --at a /p/d/sub", "use 'eggs snapshot restore PATH NAME'")
 	s.run(cli.ExitFailure, "get --at a /p/d/rel /other/f "+local, "are in different snapshots")
 
 	s.run(cli.ExitOK, "get -r --at a --preserve --verify /p/d/sub "+local)

@@ -49,10 +49,11 @@ func TestWarm(t *testing.T) {
 	hook.Fail("Open", "", eggs.IO)
 	warm("488 KiB in the cache\n", cli.ExitOK, "a/b", "a/two")
 	hook.Set(nil)
-	warm("eggs: 1.3 MiB are to be warmed, and the cache has 1.0 MiB: eggsfuse --cache-size sets that\n", cli.ExitFailure, "")
+	warm("eggs: 1.3 MiB are to be warmed, and the cache has 1.0 MiB: eggsfuse's flag --cache-size sets that\n",
+		cli.ExitFailure, "")
 	warm("0 B in the cache\n", cli.ExitOK, "a/tiny")
 	require.NoError(t, m.Unmount())
 	m = mount(fuse.Config{})
-	warm("eggs: DIR/a/two: its mount has no cache: eggsfuse --cache-dir gives it one; its log says why not\n",
+	warm("eggs: DIR/a/two: its mount has no cache: eggsfuse's flag --cache-dir gives it one; its log says why not\n",
 		cli.ExitFailure, "a/two")
 }

@@ -76,7 +76,7 @@ func TestShutdown(t *testing.T) {
 		return func(t *testing.T, d *daemon) { must(t, d.Process.Signal(sig)) }
 	}
 	force := func(t *testing.T, d *daemon) { must(t, syscall.Unmount(d.dir, syscall.MNT_FORCE|syscall.MNT_DETACH)) }
-	const kept, lost = `an unfinished file is kept: eggs undelete" name=f`, `an open file has lost data" path=f`
+	const kept, lost = `an unfinished file is kept: eggs undelete PATH" name=f`, `an open file has lost data" path=f`
 	for _, c := range []struct {
 		name, as string
 		end      func(*testing.T, *daemon)

@@ -138,8 +138,8 @@ func printExisting(out io.Writer, r *report.Report, dir string, err error) error
 	}
 	printReport(out, r, dir)
 	if r.Existing.Kept {
-		fmt.Fprintf(out, "%s is kept: 'eggsjepsen verify' checks it again, and 'eggs rm -r' removes it\n",
-			r.Existing.Dir)
+		fmt.Fprintf(out, "%s is kept: 'eggsjepsen verify %s' checks it again, and 'eggs rm -r %[1]s' removes it\n",
+			r.Existing.Dir, display.ShellWord(dir))
 	}
 	if !r.Passed {
 		fmt.Fprintln(out, "0 passed, 1 failed")

@@ -67,8 +67,9 @@ func markerWarnings(snapshots []*wire.NamedSnapshot) (all []*wire.Problem) {
 			all = append(all, &wire.Problem{
 				Code: health.CodeVerifyFailed, Subject: root.String(),
 				What: fmt.Sprintf("the mirror in volume %s has failed verification", root),
-				Doing: "'eggs snapshot list' shows its path beside " + s.Name + "; 'eggs mirror verify' lists the " +
-					"differences, and ends this warning when there are none",
+				Doing: "'eggs snapshot list' shows its path beside " + s.Name + "; " +
+					"'eggs mirror verify VOLUME --source-key-file FILE' lists the differences, " +
+					"and ends this warning when there are none",
 			})
 		}
 	}

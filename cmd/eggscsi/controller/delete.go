@@ -51,7 +51,8 @@ func (c *Controller) checkRemovable(ctx context.Context, r *record) error {
 		return err
 	}
 	if root.Replica {
-		return status.Error(codes.FailedPrecondition, "it is the replica of a mirror: run 'eggs mirror promote' first")
+		return status.Error(codes.FailedPrecondition, "it is the replica of a mirror: run "+
+			"'eggs mirror promote VOLUME' first")
 	}
 	snapshots, err := c.client.NamedSnapshots(ctx)
 	if err != nil {

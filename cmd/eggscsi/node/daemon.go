@@ -90,7 +90,8 @@ func checkKey(secret map[string]string, a attributes) (auth.Identity, error) {
 	holder := key.Holder()
 	switch {
 	case holder.Role == auth.Operator:
-		return holder, invalid("the volume's Secret has the cluster key: use a key from 'eggs key make'")
+		return holder, invalid("the volume's Secret has the cluster key: use a key from " +
+			"'eggs key make --role client NAME'")
 	case a.volume != "" && a.volume != holder.Volume.String():
 		return holder, invalid("the key %s in the volume's Secret is not confined to this volume", holder.Name)
 	}

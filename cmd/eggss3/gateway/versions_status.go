@@ -69,7 +69,7 @@ func (g *Gateway) GetBucketVersioning(ctx context.Context, name string) (
 var errKeepsNothing = s3err.APIError{
 	Code: "InvalidBucketState", HTTPStatusCode: http.StatusConflict,
 	Description: "The snapshot policy of the bucket's directory keeps nothing that is deleted or replaced. " +
-		"Whoever runs the cluster can change it: eggs policy set",
+		"Whoever runs the cluster can change it: eggs policy set DIR snapshot=RETENTION",
 }
 
 // checkKeepsVersions fails if a directory retains nothing.

@@ -19,7 +19,8 @@ func (g *Gateway) refuseVolume(ctx context.Context, name string) error {
 	if err != nil || e.Attr == nil || e.Attr.Volume != e.Target {
 		return g.fail(unlessGone(err))
 	}
-	return accessDenied("The bucket " + name + " is a volume, which only an operator can remove: eggs volume remove.")
+	return accessDenied("The bucket " + name + " is a volume, which only an operator can remove: " +
+		"eggs volume remove PATH")
 }
 
 // copyIntoVolume completes an upload whose key lies in a volume inside its bucket, to which the assembled object cannot

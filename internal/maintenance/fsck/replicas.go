@@ -86,7 +86,8 @@ func (k *check) replicas(ctx context.Context) error {
 func (r *replicas) report() {
 	for _, g := range slices.Sorted(maps.Keys(r.differ)) {
 		f := r.k.report.fault(32, "groups whose replicas differ", "stop the node that differs from the others, "+
-			"move its data directory away, --join as a new node, and 'eggs node remove --lost' the old one")
+			"move its data directory away, --join as a new node, and run 'eggs node remove --lost NODE' "+
+			"for the old one")
 		d := r.differ[g]
 		f.add(0, "%s", d.text)
 		f.outvoted = append(f.outvoted, d.outvoted...)

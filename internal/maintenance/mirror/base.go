@@ -19,7 +19,7 @@ func locateSource(ctx context.Context, c *client.Client, m *wire.Mirror) (locati
 	if k := eggs.KindOf(err); k == eggs.NotExist || k == eggs.NotDir || err == nil && !root.ID.IsDir() {
 		return location{}, fatal(eggs.NotExist, "the source has no directory %q. The replica is unchanged. Check the "+
 			"source's key, since the path starts at its volume. If the directory was moved or removed, put it "+
-			"back, or run `eggs mirror promote` to keep the replica", m.SourcePath)
+			"back, or run `eggs mirror promote VOLUME` to keep the replica", m.SourcePath)
 	}
 	if err != nil {
 		return location{}, fmt.Errorf("the source: %w", err)
@@ -159,8 +159,8 @@ func newestCommon(sources, replicas []client.NamedSnapshot) (base, bool) {
 // adopt makes a round of an earlier mirror the base. The volume may have changed since. The two snapshots may differ
 // too, if that round was partial or a key has replaced one.
 func (r *round) adopt(ctx context.Context, b base, before client.NamedSnapshot) error {
-	const advice = "The replica is unchanged. To keep it, run `eggs mirror promote`. To discard this, run " +
-		"`eggs mirror run --rollback`; the snapshot %s keeps it"
+	const advice = "The replica is unchanged. To keep it, run `eggs mirror promote VOLUME`. To discard this, run " +
+		"`eggs mirror run --rollback VOLUME --source-key-file FILE`; the snapshot %s keeps it"
 	changed, err := r.replica.listChanges(ctx, treeOf(r.cfg.Replica, b.replica), treeOf(r.cfg.Replica, before))
 	if err != nil {
 		return err

@@ -32,10 +32,12 @@ func IsFatal(err error) bool {
 }
 
 // resyncAdvice ends the messages about a source that the replica has no base for.
-const resyncAdvice = "The replica is unchanged. To keep it, run `eggs mirror promote`. To make it equal to this " +
-	"source, run `eggs mirror run --resync`, which first saves it in a snapshot"
+const resyncAdvice = "The replica is unchanged. To keep it, run `eggs mirror promote VOLUME`. " +
+	"To make it equal to this source, run `eggs mirror run --resync VOLUME --source-key-file FILE`, " +
+	"which first saves it in a snapshot"
 
-var errPromoting = fatal(eggs.Conflict, "the replica is being promoted: run `eggs mirror promote` again to finish that")
+var errPromoting = fatal(eggs.Conflict, "the replica is being promoted: run `eggs mirror promote VOLUME` again to "+
+	"finish that")
 
 func fail(op string, err error) error {
 	if err == nil {

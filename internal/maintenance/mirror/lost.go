@@ -63,6 +63,7 @@ func lostFilesError(paths []string) error {
 		lost.add("%q", "/"+p)
 	}
 	return fatal(eggs.Conflict, "the replica cannot read %s of its last round: %v. If the source still exists, let "+
-		"`eggs mirror run` fetch them again. Otherwise run `eggs mirror promote --force`",
+		"`eggs mirror run VOLUME --source-key-file FILE` fetch them again. Otherwise run "+
+		"`eggs mirror promote --force VOLUME`",
 		display.Count(len(paths), "file"), &lost)
 }

@@ -152,7 +152,8 @@ func Start(ctx context.Context, cfg Config) (*Mirror, error) {
 	}
 	switch {
 	case eggs.KindOf(err) == eggs.NotExist:
-		err = fatal(eggs.NotExist, "the volume follows no source: it has been promoted, or needs `eggs mirror follow`")
+		err = fatal(eggs.NotExist, "the volume follows no source: it has been promoted, or needs "+
+			"`eggs mirror follow VOLUME SOURCE`")
 	case err == nil && record.State == wire.Mirror_PROMOTING:
 		err = errPromoting
 	}

@@ -123,7 +123,7 @@ func (r *replica) snapshotToRestore(ctx context.Context, m *wire.Mirror) (none c
 		}
 	}
 	return none, fatal(eggs.Conflict, "the replica has only part of a round, and %s. Let `eggs mirror run` finish "+
-		"it, or run `eggs mirror promote --force` to accept an incomplete tree", why)
+		"it, or run `eggs mirror promote --force VOLUME` to accept an incomplete tree", why)
 }
 
 // removeOtherRounds leaves of the pair's snapshots only the base, which a failback needs.

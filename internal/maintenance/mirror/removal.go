@@ -61,7 +61,8 @@ func (r *round) saveBeforeRemoval(ctx context.Context, changes *treesync.Changes
 	saved, err := r.replica.save(ctx, beforeRemoval, keepRemoved)
 	if err == nil {
 		r.reportSaved(saved, fmt.Sprintf("the source has removed %d of %d entries. A snapshot of the replica keeps "+
-			"them until it expires: if that was a mistake, run `eggs snapshot hold`, and copy them back", removed,
+			"them until it expires: if that was a mistake, run `eggs snapshot hold VOLUME NAME`, "+
+			"and copy them back", removed,
 			2*removed-left))
 	}
 	return err

@@ -145,7 +145,7 @@ func (r *round) reportLeftovers() {
 	for _, name := range r.leftovers {
 		if r.leftover[name] = true; !logged[name] {
 			r.log.Warn("the source has a snapshot of an earlier round that belongs to another key, and retains space: "+
-				"run `eggs snapshot remove` there with the cluster key", "snapshot", name)
+				"run `eggs snapshot remove DIR NAME` there with the cluster key", "snapshot", name)
 		}
 	}
 }

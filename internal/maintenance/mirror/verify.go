@@ -98,7 +98,7 @@ func lastRound(ctx context.Context, cfg Config) (base, []string, error) {
 func listBase(ctx context.Context, cfg Config, m *wire.Mirror) (base, error) {
 	if m.Base == "" {
 		return base{}, fatal(eggs.NotExist, "no round has been finished, so there is nothing to compare: "+
-			"run `eggs mirror run` first")
+			"run `eggs mirror run VOLUME --source-key-file FILE` first")
 	}
 	source, err := locateSource(ctx, cfg.Source, m)
 	if err == nil {

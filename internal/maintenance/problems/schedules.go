@@ -49,7 +49,8 @@ func MovedSchedule(former, present string) *wire.Problem {
 		Code: "schedule-moved", Subject: display.Quote(former),
 		What: fmt.Sprintf("%s has no snapshot schedule: it has followed the former directory to %s",
 			display.Quote(former), display.Quote(present)),
-		Doing: "run 'eggs snapshot schedule' for the new directory, or again for the moved one to confirm its path",
+		Doing: "run 'eggs snapshot schedule DIR PERIOD=COUNT…' for the new directory, or again for the moved one to " +
+			"confirm its path",
 	}
 }
 

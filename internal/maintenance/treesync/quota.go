@@ -139,13 +139,13 @@ func (a *applier) excess(q client.Quota, g growth) string {
 }
 
 func overQuota(q client.Quota, g growth) string {
-	const text = "would have %d %s, and its quota is %d: raise that with 'eggs policy set'"
+	const text = "would have %d %s, and its quota is %d: raise that with 'eggs policy set DIR %s=LIMIT'"
 	bytes, files := q.Used.Bytes+g.net.Bytes, q.Used.Files+q.Used.Directories+g.net.Files
 	switch {
 	case g.addsBytes && q.MaxBytes > 0 && bytes > q.MaxBytes:
-		return fmt.Sprintf(text, bytes, "bytes", q.MaxBytes)
+		return fmt.Sprintf(text, bytes, "bytes", q.MaxBytes, "quota")
 	case g.addsFiles && q.MaxFiles > 0 && files > q.MaxFiles:
-		return fmt.Sprintf(text, files, "files", q.MaxFiles)
+		return fmt.Sprintf(text, files, "files", q.MaxFiles, "files")
 	}
 	return ""
 }

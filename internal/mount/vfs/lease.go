@@ -255,7 +255,7 @@ func (f *file) endReservationIfTaken(ctx context.Context) error {
 // loseName makes the file an orphan whose content is kept as a version of the name. io is held.
 func (f *file) loseName(how claim.Standing, cause string) {
 	if f.body.Size() > 0 && f.state.unpublished() {
-		f.fs.log.Warn("an open file will not be published, and is kept for eggs undelete: "+cause,
+		f.fs.log.Warn("an open file will not be published, and is kept for 'eggs undelete PATH': "+cause,
 			"path", f.path())
 	}
 	f.becomeOrphan(how)

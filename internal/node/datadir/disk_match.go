@@ -95,7 +95,7 @@ func (id *Identity) ExcludeCopies(found map[string]string, copies map[string]err
 		}
 		if here == d.Copy && copies[d.Path] == nil {
 			copies[d.Path] = fmt.Errorf("it is a copy of disk %s, which another node has served; to serve it in place "+
-				"of the original, use 'eggs disk add'", here)
+				"of the original, use 'eggs disk add NODE PATH'", here)
 		}
 		before := d.Copy
 		if d.Copy = ""; copies[d.Path] != nil {

@@ -61,7 +61,7 @@ func refuseSecondCluster(id *Identity) error {
 	return &eggs.Error{Op: "node.Start", Name: id.Data, Kind: eggs.WrongCluster, Err: fmt.Errorf(
 		"refusing to create a new cluster, because disk %s belongs to cluster %s: mount the data directory if it "+
 			"is missing; if it is lost, rejoin with --join and the cluster's --key-file, or, if no node is "+
-			"left, use 'eggs restore'", path, cluster)}
+			"left, use 'eggs restore FILE --data DIR'", path, cluster)}
 }
 
 // DiskOfOtherCluster returns the path and the cluster of a disk that belongs to another cluster than this node, or "".

@@ -46,7 +46,7 @@ func (s Setup) TakeKey(id *Identity) (*auth.Key, error) {
 	if !id.First || id.LogExists {
 		text := "the cluster's key is not there: copy it from another node and name it with --key-file"
 		if s.Config.Bootstrap.CreateCluster && id.Cluster == "" {
-			text += "; for a new cluster, give all nodes the same key from 'eggs key new'"
+			text += "; for a new cluster, give all nodes the same key from 'eggs key new FILE'"
 		}
 		return nil, &eggs.Error{Op: "node.Start", Name: id.KeyFile, Kind: eggs.Permission, Err: errors.New(text)}
 	}

@@ -107,7 +107,7 @@ func roleWarnings(id *Identity, cfg *config.Config) (warnings []string) {
 		warn("upkeep runs only on the leader of a shard, so this role has no effect without meta")
 	}
 	if id.Roles&config.RoleBlock == 0 && len(id.Disks) > 0 {
-		warn("this node still serves its %d disks; 'eggs disk drain' empties them", len(id.Disks))
+		warn("this node still serves its %d disks; 'eggs disk drain DISK' empties one", len(id.Disks))
 	}
 	if id.Roles&config.RoleBlock == 0 && cfg.BlockServices > 0 {
 		warn("--block-services %d is ignored without the role block", cfg.BlockServices)

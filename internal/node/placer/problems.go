@@ -23,8 +23,8 @@ func DownProblems(facts *wire.Facts, view *gossip.View) []*wire.Problem {
 		if nv.State != gossip.Dead || f == nil || f.Removed || f.Lost {
 			continue
 		}
-		doing := "its groups are led by others; start it again, or 'eggs node remove --lost' it if it is " +
-			"permanently lost"
+		doing := "its groups are led by others; start it again, or run 'eggs node remove --lost " +
+			display.ShortID(nv.ID) + "' if it is permanently lost"
 		for _, other := range view.Nodes { // two identities have one address when a node lost its data directory
 			if other.ID != nv.ID && other.Addr == nv.Addr && other.State == gossip.Alive {
 				doing = fmt.Sprintf("node %s answers at its address now: if its data is gone, "+
@@ -124,7 +124,7 @@ func nodeProblems(facts *wire.Facts, fit, voters int) (all []*wire.Problem) {
 				Code: "drain-stuck", Subject: display.ShortID(x.Id),
 				What: fmt.Sprintf("node %s can't drain: a group has %d voters and only %d other nodes hold replicas",
 					display.ShortID(x.Id), voters, fit),
-				Doing: "join another node, or take the drain back with 'eggs node drain --undo'",
+				Doing: "join another node, or take the drain back with 'eggs node drain --undo NODE'",
 			})
 		}
 	}

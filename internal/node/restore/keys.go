@@ -34,7 +34,8 @@ func (r *restoredKeys) decide() (revoke map[uint64]bool, notes []string) {
 	}
 	if r.keyID == "" {
 		return revoke, []string{fmt.Sprintf("made a new cluster key at %s, as there was none: copy it to the other "+
-			"nodes and to a safe place. All earlier keys are refused; 'eggs key make' makes others", r.keyFile)}
+			"nodes and to a safe place. All earlier keys are refused; "+
+			"'eggs key make --role client NAME' makes others", r.keyFile)}
 	}
 	if len(revoked) > 0 {
 		notes = append(notes, "these keys stay revoked, as a newer backup in the same folder has them so: "+
@@ -42,7 +43,7 @@ func (r *restoredKeys) decide() (revoke map[uint64]bool, notes []string) {
 	}
 	if len(valid) > 0 {
 		notes = append(notes, "these keys are valid, EVEN IF THEY WERE REVOKED after the backup: "+
-			strings.Join(valid, ", ")+". Revoke those again with 'eggs key revoke'")
+			strings.Join(valid, ", ")+". Revoke those again with 'eggs key revoke NAME'")
 	}
 	return revoke, append(notes, "client and reader keys that were made after the backup are refused", r.rotationNote())
 }

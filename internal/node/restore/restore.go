@@ -206,7 +206,7 @@ func (r *restorer) checkRestorable(gen cdc.Generation, ignore []string) error {
 	})
 	if err := checkRelativesStopped(r.ctx, p, datadir.LineageOf(l), gen.Cluster, l.Addresses); err != nil {
 		return fmt.Errorf("%w. Nothing was changed. To replace a lost node, start it with --join; to test the backup, "+
-			"use 'eggs restore --drill'; else stop all nodes first (restore.md in the runbook)", err)
+			"use 'eggs restore --drill FILE --data DIR'; else stop all nodes first (restore.md in the runbook)", err)
 	}
 	return checkNoneStalled(r.ctx, p, l.Addresses)
 }

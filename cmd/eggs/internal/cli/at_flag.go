@@ -106,7 +106,7 @@ func (f *TimeFlag) Type() string { return "TIME" }
 
 func (f *TimeFlag) Set(text string) error {
 	if eggs.IsSnapshotName(text) {
-		return errors.New("not a time; to restore from a named snapshot, use 'eggs snapshot restore'")
+		return errors.New("not a time; to restore from a named snapshot, use 'eggs snapshot restore PATH NAME'")
 	}
 	return f.AtFlag.Set(text)
 }

@@ -100,7 +100,7 @@ func VolumeAt(ctx context.Context, c *client.Client, p string) (eggs.InodeID, er
 	p, a, err := WalkTo(ctx, c, p)
 	switch {
 	case errors.Is(err, eggs.NotExist):
-		return 0, WithAdvice(err, "there is no such volume; 'eggs volume make' creates one")
+		return 0, WithAdvice(err, "there is no such volume; 'eggs volume make PATH' creates one")
 	case err == nil && !a.IsVolume():
 		return 0, WithAdvice(ErrorAt(p, eggs.Invalid), "it is not the root of a volume; see 'eggs volume list'")
 	}

@@ -146,7 +146,7 @@ func checkSpace(nodes []*wire.NodeStatus) (all findings) {
 			}
 		}
 		if full > 0 {
-			all.add(Warn, "remove files and free their space with 'eggs gc --now', or add disks or nodes; "+
+			all.add(Warn, "remove files and free their space with 'eggs gc --now PATH', or add disks or nodes; "+
 				"'eggs disk list' shows each", "%d of %s of %s are more than %.0f %% full", full,
 				display.Count(len(n.Disks), "disk"), nodeName(n), 100*nearFull)
 		}

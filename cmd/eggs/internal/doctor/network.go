@@ -32,8 +32,9 @@ func (cfg Config) checkKey() (all findings, usable bool) {
 	do := ""
 	switch eggs.KindOf(err) {
 	case eggs.NotExist, eggs.Corrupt:
-		do = "for a mount or program, get a key from an operator ('eggs key make'); nodes and operators need the " +
-			"cluster's key: cluster.key in a node's data directory, unless its --key-file says otherwise"
+		do = "for a mount or program, get a key from an operator ('eggs key make --role client NAME'); nodes and " +
+			"operators need the cluster's key: cluster.key in a node's data directory, " +
+			"unless its --key-file says otherwise"
 	case eggs.Permission:
 		do = "a key gives access to the cluster: only its owner, or a group, may read it"
 	}

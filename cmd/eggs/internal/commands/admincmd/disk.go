@@ -217,7 +217,7 @@ func diskRetireCommand(o *cli.Options) *cobra.Command {
 	var loss lossFlags
 	cmd := &cobra.Command{
 		Use: "retire DISK", Short: "remove a disk from the cluster permanently", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: `retire removes a drained disk from the cluster (run 'eggs disk drain' first). It cannot be
+		Long: `retire removes a drained disk from the cluster (run 'eggs disk drain DISK' first). It cannot be
 undone: the disk's id is never reused, and a wiped disk gets a new one.
 --lost retires a disk whose data is lost: its blocks are rebuilt from parity.
 

@@ -108,7 +108,7 @@ func whyStuck(ctx context.Context, m *membership.View, r membership.Remainder) s
 		return strings.Join(steps, "; ")
 	case r.Unserved:
 		return "not all of its disks are served, so what is on them is not known: start it with " +
-			"all of them, or 'eggs node remove --lost' it if it is permanently lost"
+			"all of them, or run 'eggs node remove --lost NODE' if it is permanently lost"
 	}
 	return obstacleText(m.DrainObstacle(ctx, r.Disks))
 }

@@ -17,6 +17,7 @@ import (
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/cmd/eggs/internal/inspect"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/space"
 )
@@ -112,7 +113,7 @@ func collect(ctx context.Context, c *client.Client, g *gc.Collector, a []string,
 		dir, err := fspath.Attr(eggsfs.New(c).WithContext(ctx), a[0])
 		if errors.Is(err, eggs.NotExist) {
 			return gc.Report{}, cli.WithAdvice(cli.ErrorAt(a[0], err),
-				"if it was removed, 'eggs gc --now' frees its space")
+				"if it was removed, 'eggs gc --now "+display.ShellWord(a[0])+"' frees its space")
 		}
 		if err != nil {
 			return gc.Report{}, err

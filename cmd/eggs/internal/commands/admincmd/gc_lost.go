@@ -118,7 +118,7 @@ func checkLossesFinal(facts *wire.Facts, routes *wire.Routes) error {
 		return nil
 	}
 	return eggs.E("eggs.gc", eggs.Busy, fmt.Sprintf("nothing is discarded while a disk is away (%s): bring it back, "+
-		"or give it up with 'eggs disk retire --lost'", strings.Join(away, ", ")))
+		"or give it up with 'eggs disk retire --lost DISK'", strings.Join(away, ", ")))
 }
 
 // lostName names a version for people. dirPath is empty if its directory has no path.

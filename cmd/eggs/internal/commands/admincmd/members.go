@@ -52,10 +52,10 @@ const orAcceptDataLoss = ", or give --accept-data-loss; nothing was changed"
 // refusalAdvice continues the text of a refusal with what the operator can do.
 var refusalAdvice = map[membership.Reason]string{
 	membership.TooFewNodes:       ": join another node, or ask for fewer with 'eggs cluster set replicas=N'",
-	membership.HoldsReplicas:     ": 'eggs node drain' it first, or say --lost if it is permanently lost",
+	membership.HoldsReplicas:     ": run 'eggs node drain NODE' first, or say --lost if it is permanently lost",
 	membership.HoldsBlocks:       ": drain first, or say --lost if it is permanently lost",
 	membership.NeedsRetiredDisks: ": start it, or say --lost if it is permanently lost",
-	membership.StillResponds:     ": 'eggs node drain' moves what it holds, without loss; or stop it first",
+	membership.StillResponds:     ": 'eggs node drain NODE' moves what it holds, without loss; or stop it first",
 	membership.LosesMajority:     ": start its other nodes first",
 	membership.LosesFiles:        ": have a node serve the missing disks again" + orAcceptDataLoss,
 	membership.BlocksRebuild:     ": bring them back first" + orAcceptDataLoss,

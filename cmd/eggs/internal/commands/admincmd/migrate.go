@@ -93,7 +93,7 @@ func chooseLeaving(ctx context.Context, c *client.Client, names []string) ([]egg
 		}
 		if leaving[eggs.DiskID(n)] == clusterfacts.Stays {
 			return nil, cli.Usage(fmt.Errorf(
-				"--disk %s: it is neither draining, absent nor retired; 'eggs disk drain' comes first", s))
+				"--disk %s: it is neither draining, absent nor retired; run 'eggs disk drain %[1]s' first", s))
 		}
 		out = append(out, eggs.DiskID(n))
 	}

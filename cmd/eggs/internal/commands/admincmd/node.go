@@ -141,7 +141,7 @@ func nodeRemoveCommand(o *cli.Options) *cobra.Command {
 	var loss lossFlags
 	cmd := &cobra.Command{
 		Use: "remove NODE", Short: "remove a node from the cluster", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: `remove removes an empty node from the cluster (run 'eggs node drain' first). It is refused
+		Long: `remove removes an empty node from the cluster (run 'eggs node drain NODE' first). It is refused
 if data would be lost. The node's id can never rejoin.
 
 --lost declares the node and its data permanently lost: its replicas are re-created on other

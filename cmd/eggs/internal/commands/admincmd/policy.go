@@ -163,7 +163,7 @@ func policySetCommand(o *cli.Options) *cobra.Command {
 				policies.Quota = limit.Over(dir.Policies.GetQuota())
 				err := setPolicy(ctx, o, c, a[0], &dir, policies, clear)
 				if err == nil && policies.Span != nil && dir.Usage.Files > 0 {
-					o.Say("note: existing files keep their layout; 'eggs rewrite' applies the policy to them")
+					o.Say("note: existing files keep their layout; 'eggs rewrite PATH' applies the policy to them")
 				}
 				tags := changedTags(policies, clear)
 				if err == nil && tags != 0 && !dir.ID.IsAnchor() && dir.Usage != (eggs.Usage{}) {

@@ -97,7 +97,7 @@ func noteLeftOut(
 	}
 	if found > 0 {
 		o.Say("a file with several names also follows its own tags and its other directories; " +
-			"'eggs policy set FILE' changes its tags")
+			"'eggs policy set FILE TAG=VALUE' changes its tags")
 	}
 	const unsure = "note: files that also have a name elsewhere may keep other policies"
 	switch {

@@ -25,7 +25,13 @@ func restoreCommand(o *cli.Options) *cobra.Command {
 	var check, drill bool
 	cmd := &cobra.Command{
 		Use: "restore FILE --data DIR [-- FLAGS]", Short: "restore a cluster from a backup",
-		Args: cli.Args(cobra.MinimumNArgs(1)),
+		Args: cobra.MatchAll(cli.Args(cobra.MinimumNArgs(1)), func(_ *cobra.Command, a []string) error {
+			if check == (data != "") || check && (len(a) > 1 || drill) {
+				return cli.Usage(errors.New("restore: give --data DIR, or --check. It restores a cluster from a " +
+					"backup; for files, use 'eggs undelete PATH' or 'eggs snapshot restore PATH NAME'"))
+			}
+			return nil
+		}),
 		Long: `restore creates DIR on this machine as the data directory of the first node of a cluster restored from
 the backup in FILE. It refuses while a node listed in the backup responds: replace a single lost node with
 --join instead. FLAGS are eggsnode flags; it warns about those that the data directory does not store. Then run:
@@ -55,10 +61,6 @@ Exit codes: 0 ok, 1 failure (nothing was changed), 2 usage.`,
 		Example: "  eggs restore /mnt/safe/eggs.backup --data /srv/eggs -- --listen 10.0.0.1:3447 " +
 			"--key-file /safe/cluster.key",
 		RunE: func(cmd *cobra.Command, a []string) error {
-			if check == (data != "") || check && (len(a) > 1 || drill) {
-				return cli.Usage(errors.New("restore: give --data DIR, or --check. It restores a cluster from a " +
-					"backup; for files, use 'eggs undelete' or 'eggs snapshot restore'"))
-			}
 			if check {
 				return checkBackup(o, a[0])
 			}

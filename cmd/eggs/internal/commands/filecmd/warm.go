@@ -145,7 +145,7 @@ func (w *warming) plan() error {
 			return f.size <= a.Tiny
 		})
 		if w.sizes > a.Capacity {
-			return fmt.Errorf("%s are to be warmed, and the cache has %s: eggsfuse --cache-size sets that",
+			return fmt.Errorf("%s are to be warmed, and the cache has %s: eggsfuse's flag --cache-size sets that",
 				humanize.IBytes(uint64(w.sizes)), humanize.IBytes(uint64(a.Capacity)))
 		}
 		return nil
@@ -193,9 +193,9 @@ func (w *warming) progress(more int64) {
 // warmError says what an answer of the mount means.
 func warmError(path string, err error) error {
 	for errno, text := range map[syscall.Errno]string{
-		syscall.ENOTTY: "its mount has no cache: eggsfuse --cache-dir gives it one",
-		syscall.ENODEV: "its mount has no cache: eggsfuse --cache-dir gives it one; its log says why not",
-		syscall.EFBIG:  "it is larger than the cache: eggsfuse --cache-size sets that",
+		syscall.ENOTTY: "its mount has no cache: eggsfuse's flag --cache-dir gives it one",
+		syscall.ENODEV: "its mount has no cache: eggsfuse's flag --cache-dir gives it one; its log says why not",
+		syscall.EFBIG:  "it is larger than the cache: eggsfuse's flag --cache-size sets that",
 		syscall.ENOSPC: "the cache's disk is full or fails, or all copies in it are in use",
 		syscall.EBUSY:  "it is being written",
 	} {

@@ -59,7 +59,7 @@ func mirrorError(p string, err error) error {
 	}
 	if u, ok := errors.AsType[*mirrors.UnflushedError](err); ok && eggs.KindOf(err) == eggs.Busy {
 		return cli.Plain(fmt.Sprintf("%s is not made read-only: %v. Resume or reconnect it, and repeat "+
-			"'eggs mirror follow'. If it is dead, add --force, which gives up those changes", cli.Quoted(p), u), err)
+			"this command. If it is dead, add --force, which gives up those changes", cli.Quoted(p), u), err)
 	}
 	return cli.Plain(cli.Quoted(p)+": "+display.ErrorText(err), err)
 }

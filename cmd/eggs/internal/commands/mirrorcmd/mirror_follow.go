@@ -17,6 +17,7 @@ import (
 	"eggsfs/cmd/eggs/internal/nodeaddr"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/mirrors"
+	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/mirror"
 	"eggsfs/wire"
 )
@@ -142,9 +143,10 @@ func followSource(
 	if o.JSON() {
 		return cli.PrintJSON(mirrorRowOf(m, p))
 	}
-	next := "'eggs mirror run' copies the data"
+	run := "'eggs mirror run " + display.ShellWord(p) + " --source-key-file FILE'"
+	next := run + " copies the data"
 	if old != nil && old.Token != m.Token {
-		next = "start 'eggs mirror run' again if it was running"
+		next = "start " + run + " again if it was running"
 	}
 	o.Say("%s follows %s, and is read-only; %s", cli.Quoted(p), cli.Quoted(sourceOf(m)), next)
 	return nil
@@ -153,7 +155,7 @@ func followSource(
 // correctMirror changes the source and the limit of a mirror. If the source is another tree, the next round stops.
 func correctMirror(ctx context.Context, c *client.Client, m *wire.Mirror, s mirrorSource, maxLag time.Duration) error {
 	if m.State == wire.Mirror_PROMOTING {
-		return cli.Plain("the volume is being promoted: repeat 'eggs mirror promote' first", eggs.Conflict)
+		return cli.Plain("the volume is being promoted: repeat 'eggs mirror promote VOLUME' first", eggs.Conflict)
 	}
 	if m.State == wire.Mirror_FOLLOWING && slices.Equal(m.SourceAddresses, s.addrs) && m.SourcePath == s.path &&
 		m.MaxLagNs == int64(maxLag) {

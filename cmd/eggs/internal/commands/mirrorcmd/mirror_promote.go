@@ -53,7 +53,8 @@ this volume, and run one more round: see docs/runbook/switchover.md.
 				return mirrorError(a[0], err)
 			}
 			if r.Unchecked {
-				o.Warn("%s may have further lost files: run 'eggs explain -r'", cli.Quoted(a[0]))
+				o.Warn("%s may have further lost files: run 'eggs explain -r %s'", cli.Quoted(a[0]),
+					display.ShellWord(a[0]))
 			}
 			row := promotionRow{
 				cli.FieldOf(a[0]), sourceOf(m), r.Base, cli.TimeUnlessZero(r.Time), r.Restored, r.Incomplete,

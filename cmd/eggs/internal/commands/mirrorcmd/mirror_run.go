@@ -129,7 +129,7 @@ func (r *mirrorRun) run(ctx context.Context) error {
 			return err
 		case errors.Is(err, eggs.WrongCluster): // a client never accepts another cluster, so only a restart helps
 			r.o.Warn("%s: another cluster answers in place of the source's or the replica's, as after a restore "+
-				"from a backup: start 'eggs mirror run' again", cli.Quoted(r.path))
+				"from a backup: start this command again", cli.Quoted(r.path))
 			return cli.ExitWith(cli.ExitFailure)
 		default:
 			r.o.Warn("%s; retrying in %s", cli.UserMessage(err), display.Duration(pause))

@@ -84,8 +84,9 @@ func verifyMirror(ctx context.Context, o *cli.Options, c *client.Client, p, keyF
 	}
 	if r.Differences > 0 {
 		return fmt.Errorf("%s: %s from the source as of %s. Unless the source cannot read these files, "+
-			"'eggs mirror run --resync' corrects them. For lost files see docs/runbook/lost-files.md", cli.Quoted(p),
-			display.Count(r.Differences, "difference"), cli.FormatSeconds(asOf))
+			"'eggs mirror run --resync %s --source-key-file %s' corrects them. For lost files see "+
+			"docs/runbook/lost-files.md", cli.Quoted(p), display.Count(r.Differences, "difference"),
+			cli.FormatSeconds(asOf), display.ShellWord(p), display.ShellWord(keyFile))
 	}
 	o.Say("%s: equal to the source as of %s: %s, %s", cli.Quoted(p), cli.FormatSeconds(asOf),
 		display.Count(r.Files, "file"),

@@ -103,7 +103,7 @@ the totals that follow, for each directory and for the whole list.
 			case o.JSON():
 				return cli.PrintJSON(l)
 			case len(l.Snapshots)+len(l.Schedules) == 0:
-				o.Say("there are no named snapshots or schedules; 'eggs snapshot make' creates a snapshot")
+				o.Say("there are no named snapshots or schedules; 'eggs snapshot make DIR NAME' creates a snapshot")
 				return nil
 			}
 			return l.print(cli.Stdout)

@@ -106,7 +106,8 @@ func printRemovalSize(ctx context.Context, o *cli.Options, c *client.Client, p s
 			return err
 		}
 		if s.Held {
-			o.Say("snapshot %s is held: 'eggs snapshot hold --undo' must release it first", name)
+			o.Say("snapshot %s is held: 'eggs snapshot hold --undo %s %[1]s' must release it first", name,
+				display.ShellWord(p))
 		}
 		set = append(set, s)
 	}
