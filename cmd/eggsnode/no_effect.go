@@ -68,7 +68,8 @@ func (s *settings) ignored(cfg *node.Config) (warnings []string) {
 		return warnings
 	}
 	if s.flags.Changed("replicas") {
-		warnings = append(warnings, "--replicas is ignored: the backup has that setting; see 'eggs cluster set'")
+		warnings = append(warnings, "--replicas is ignored: the backup has that setting; "+
+			"'eggs cluster set replicas=N' changes it")
 	}
 	for _, name := range []string{"gc-interval", "pprof"} {
 		if s.flags.Changed(name) {

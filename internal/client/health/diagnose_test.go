@@ -291,7 +291,7 @@ func TestDiagnosis(t *testing.T) {
 			s.facts.Disks[0].Retired, s.facts.Disks[0].Why = true, "asked for, empty"
 		}, Healthy, nil},
 		{"one disk of six is full", 3, func(s scene) { s.disk(1, 0).Free = 1 << 20 }, Degraded, []string{
-			"there are 5 (1 full) → 'eggs gc --now', or add disks",
+			"there are 5 (1 full) → 'eggs gc --now PATH', or add disks",
 		}},
 		{"one disk of six hangs", 3, func(s scene) {
 			s.disk(1, 0).Writable, s.disk(1, 0).HungNs = false, int64(time.Minute)

@@ -59,8 +59,8 @@ func (e *diagnosis) missingDisks() {
 				}
 				e.problem(ofDisk("disk-failed", d), false,
 					"its data is reconstructed on read"+e.rebuildNote(f)+
-						"; repair the disk, replace it, or retire it ('eggs disk retire --lost' first reports any "+
-						"data loss); keep its content until its blocks are rebuilt",
+						"; repair the disk, replace it, or retire it ('eggs disk retire --lost DISK' first reports "+
+						"any data loss); keep its content until its blocks are rebuilt",
 					"disk %s of node %s does not serve: %s", disk(d), display.ShortID(n.Id), PlainCause(d.Error))
 			}
 		}
@@ -82,7 +82,7 @@ func (e *diagnosis) missing(f *wire.DiskFact, d *wire.DiskStatus, node uint64, w
 	e.problem(ofDisk("disk-missing", d), false,
 		"restart the node with --disk for each of its disks, or name this one where it is now: its "+
 			"data is reconstructed on read"+e.rebuildNote(f)+
-			"; if it is permanently lost, retire it ('eggs disk retire --lost' first reports any data loss)",
+			"; if it is permanently lost, retire it ('eggs disk retire --lost DISK' first reports any data loss)",
 		"disk %s of node %s is missing: %s", disk(d), display.ShortID(node), why)
 }
 
@@ -124,7 +124,7 @@ func (s shortage) remedy() string {
 		all = append(all, "repair the read-only disks")
 	}
 	if s.full > 0 {
-		all = append(all, "delete files and reclaim their space with 'eggs gc --now'")
+		all = append(all, "delete files and reclaim their space with 'eggs gc --now PATH'")
 	}
 	if s.closed > 0 {
 		all = append(all, "cancel the drain or undo no-write")

@@ -139,7 +139,7 @@ func getAll(
 	ctx context.Context, o *cli.Options, c *client.Client, at cli.AtFlag, sources []string, local string, f copyFlags,
 ) error {
 	if local == "-" {
-		return cli.Usage(errors.New("get: only one file can go to standard output: 'eggs cat' takes several"))
+		return cli.Usage(errors.New("get: only one file can go to standard output: 'eggs cat PATH…' takes several"))
 	}
 	tree, err := at.Tree(ctx, c, sources...)
 	if err != nil {
