@@ -57,7 +57,7 @@ func (h *hour) charts() []chart {
 		series{"queries", func(m *minute) float64 { return float64(m.slowQueries) }},
 		series{"changes", func(m *minute) float64 { return float64(m.slowChanges) }})
 	latency.Note = "p99"
-	if h.nodes > 1 {
+	if len(h.nodes) > 1 {
 		latency.Note += " of the slowest node"
 	}
 	return []chart{operations, throughput, latency}
@@ -105,7 +105,7 @@ func (h *hour) path(s series, scale float64) string {
 		if b.Len() == 0 {
 			fmt.Fprintf(&b, "M%d,%.0f", i*chartStep, y)
 			if h.known == 1 {
-				b.WriteString("h1") // a point is not drawn
+				b.WriteString("h-1") // a point is not drawn
 			}
 			continue
 		}

@@ -97,10 +97,9 @@ func (l *model) answers(d *detail, s *wire.NodeStatus, row nodeRow) {
 		d.add("CPU", fmt.Sprintf("%s, on average %.1f %% of one core", display.Age(used), 100*s.CpuSeconds/up))
 	}
 	d.add("Status page", s.Http)
-	nodes := []*wire.NodeStatus{s}
-	h := hourOf(nodes, l.now)
+	h := hourOf(slices.DeleteFunc(slices.Clone(l.runs), func(r run) bool { return r.node != s.Id }), l.now)
 	d.Charts, d.Metrics = h.charts(), h.table()
-	d.Events = l.events(nodes)
+	d.Events = l.events([]*wire.NodeStatus{s})
 }
 
 // seen says what the others think of a node that does not answer.
@@ -144,7 +143,8 @@ func (l *model) disk(id uint64) *detail {
 	d.add("Blocks", row.Blocks)
 	d.add("Oldest check", row.Checked)
 	if left, ok := l.known.Left[eggs.DiskID(id)]; ok {
-		d.add("Not moved yet", fmt.Sprintf("%s%d blocks of %d files", left.Accuracy, left.Blocks, left.Files))
+		d.add("Not moved yet", fmt.Sprintf("%s%s of %s", left.Accuracy, display.Count(left.Blocks, "block"),
+			display.Count(left.Files, "file")))
 	}
 	l.about(d, id)
 	return d

@@ -3,8 +3,6 @@ package web
 import (
 	"fmt"
 
-	"github.com/dustin/go-humanize"
-
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
@@ -82,8 +80,8 @@ func (l *model) groupsSum() groupsSum {
 	}
 	for _, n := range l.st.Nodes {
 		if n.Cdc != nil {
-			s.Coordinator = fmt.Sprintf("%d running, %d queued, %s directories", n.Cdc.Running, n.Cdc.Queued,
-				humanize.Comma(int64(n.Cdc.Directories)))
+			s.Coordinator = fmt.Sprintf("%d running, %d queued, %s", n.Cdc.Running, n.Cdc.Queued,
+				display.Count(n.Cdc.Directories, "directory"))
 		}
 	}
 	return s

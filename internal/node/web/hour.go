@@ -7,7 +7,6 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
@@ -35,24 +34,24 @@ func (m *minute) add(o *wire.Minute) {
 // hour is what some nodes did in each of the last 60 minutes, the latest last. The current minute is left out.
 type hour struct {
 	minutes [hourMinutes]minute
-	known   int   // how many of them, up to the latest, a node has reported
-	nodes   int   // that report
-	last    int64 // the number of the latest
+	known   int             // how many of them, up to the latest, a node has reported
+	nodes   map[uint64]bool // that report
+	last    int64           // the number of the latest
 }
 
-func hourOf(nodes []*wire.NodeStatus, now time.Time) *hour {
-	h := &hour{last: now.Unix()/60 - 1}
-	for _, n := range nodes {
-		if len(n.Minutes) == 0 {
+func hourOf(runs []run, now time.Time) *hour {
+	h := &hour{last: now.Unix()/60 - 1, nodes: map[uint64]bool{}}
+	for _, r := range runs {
+		if len(r.minutes) == 0 {
 			continue // it is of a version that does not count, or has just started
 		}
-		h.nodes++
-		h.known = max(h.known, knownMinutes(n, now))
-		started := eggs.Time(n.Started).Std().Unix()/60 - h.last + hourMinutes - 1
+		h.nodes[r.node] = true
+		h.known = max(h.known, knownMinutes(r, now))
+		started := r.started.Std().Unix()/60 - h.last + hourMinutes - 1
 		for i := max(started, 0); i < min(started+2, hourMinutes); i++ {
 			h.minutes[i].starting = true
 		}
-		for _, m := range n.Minutes {
+		for _, m := range r.minutes {
 			if i := m.Number - h.last + hourMinutes - 1; i >= 0 && i < hourMinutes {
 				h.minutes[i].add(m)
 			}
@@ -62,8 +61,8 @@ func hourOf(nodes []*wire.NodeStatus, now time.Time) *hour {
 }
 
 // knownMinutes is how many whole minutes of the last hour a node was there.
-func knownMinutes(n *wire.NodeStatus, now time.Time) int {
-	up := now.Unix()/60 - eggs.Time(n.Started).Std().Unix()/60
+func knownMinutes(r run, now time.Time) int {
+	up := now.Unix()/60 - r.started.Std().Unix()/60
 	return int(min(max(up, 0), hourMinutes))
 }
 

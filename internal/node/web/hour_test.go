@@ -5,17 +5,18 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
 var noon = time.Date(2026, 12, 21, 12, 0, 30, 0, time.Local)
 
 // reported is a node that has been up for some minutes, and reports some of them, by age.
-func reported(up int, minutes map[int64]*wire.Minute) *wire.NodeStatus {
-	n := &wire.NodeStatus{Started: noon.Add(-time.Duration(up) * time.Minute).UnixNano()}
+func reported(up int, minutes map[int64]*wire.Minute) run {
+	n := run{runID: runID{uint64(up), eggs.Time(noon.Add(-time.Duration(up) * time.Minute).UnixNano())}}
 	for age, m := range minutes {
 		m.Number = noon.Unix()/60 - age
-		n.Minutes = append(n.Minutes, m)
+		n.minutes = append(n.minutes, m)
 	}
 	return n
 }
@@ -23,13 +24,13 @@ func reported(up int, minutes map[int64]*wire.Minute) *wire.NodeStatus {
 // TestHour: the metrics of all nodes are summed, but for the latency, of which the worst counts. The current minute
 // would look like a slump, and so would the time before the nodes began.
 func TestHour(t *testing.T) {
-	h := hourOf([]*wire.NodeStatus{
+	h := hourOf([]run{
 		reported(20, map[int64]*wire.Minute{
 			0: {Queries: 1}, 1: {Queries: 600, Changes: 60, SlowestQueries: 900, Read: 60 << 20, Failed: 2},
 			3: {Queries: 6000}, 70: {Queries: 9e9},
 		}),
 		reported(5, map[int64]*wire.Minute{1: {Queries: 1200, SlowestQueries: 1500, Read: 60 << 20, Written: 30 << 10}}),
-		{Started: 1}, // of an old version
+		{}, // of an old version
 	}, noon)
 	if h.known != 20 || h.minutes[59].queries != 1800 || h.minutes[0].queries != 0 {
 		t.Errorf("%d minutes are known, and the last is %+v", h.known, h.minutes[59])
@@ -90,12 +91,38 @@ func TestUntil(t *testing.T) {
 // TestFailuresAtStart: a new cluster once showed a warning for an hour because of one request that was retried.
 func TestFailuresAtStart(t *testing.T) {
 	minutes := map[int64]*wire.Minute{5: {Queries: 9, Failed: 1}}
-	c := hourOf([]*wire.NodeStatus{reported(5, minutes)}, noon).charts()[0]
+	c := hourOf([]run{reported(5, minutes)}, noon).charts()[0]
 	if c.Warn != "" || !strings.Contains(c.Note, "starting, 1 failed") {
 		t.Errorf("a failure at the start: warning %q, note %q", c.Warn, c.Note)
 	}
 	minutes[3] = &wire.Minute{Queries: 9, Failed: 2}
-	if c := hourOf([]*wire.NodeStatus{reported(5, minutes)}, noon).charts()[0]; !strings.HasPrefix(c.Warn, "2 failed") {
+	if c := hourOf([]run{reported(5, minutes)}, noon).charts()[0]; !strings.HasPrefix(c.Warn, "2 failed") {
 		t.Errorf("later failures: warning %q", c.Warn)
+	}
+}
+
+// TestPastOfDeadNode: the charts lost the whole share of a node that died or restarted.
+func TestPastOfDeadNode(t *testing.T) {
+	st := large(noon)
+	var h workHistory
+	read := func() (sum uint64, missing string) {
+		l := newModel(st, noon, "./")
+		l.runs = h.all()
+		return hourOf(l.runs, noon).minutes[30].read, l.missingWork()
+	}
+	h.record(noon, st.Nodes)
+	before, missing := read()
+	if want := "2 nodes do not answer, so the charts are incomplete for the whole hour."; missing != want {
+		t.Errorf("of nodes that were never seen: %q", missing)
+	}
+	st.Silent, st.Nodes = []eggs.NodeID{eggs.NodeID(st.Nodes[0].Id)}, st.Nodes[1:]
+	st.Nodes[0] = &wire.NodeStatus{Id: st.Nodes[0].Id, Started: noon.UnixNano()}
+	h.record(noon.Add(time.Second), st.Nodes)
+	if after, missing := read(); before == 0 || after != before || !strings.HasSuffix(missing, "from 12:00 on.") {
+		t.Errorf("%d bytes became %d: %q", before, after, missing)
+	}
+	h.record(noon.Add(61*time.Minute), st.Nodes)
+	if n := len(h.all()); n != len(st.Nodes) {
+		t.Errorf("after an hour, %d runs of %d nodes are kept", n, len(st.Nodes))
 	}
 }

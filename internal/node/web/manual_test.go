@@ -35,7 +35,7 @@ func newCrawler(t *testing.T) *crawler {
 func (c *crawler) follow(from, link string) {
 	to, err := (&url.URL{Path: from}).Parse(link)
 	require.NoError(c.t, err)
-	if to.Host != "" || to.Path == "/" {
+	if to.Host != "" || slices.Contains([]string{"/", "/disks", "/groups"}, to.Path) {
 		return
 	}
 	if _, visited := c.ids[to.Path]; !visited {

@@ -85,21 +85,25 @@ func (m *members) state(id uint64) (state, left string, bad bool) {
 	case f.GetLost() && replicas == 0:
 		return "lost", "nothing of it is missing", false
 	case f.GetLost():
-		return "lost", fmt.Sprintf("%d replicas not replaced yet", replicas), true
+		return "lost", display.Count(replicas, "replica") + " not replaced yet", true
 	case report == nil && f.GetDraining():
-		return "down, draining", fmt.Sprintf("%d replicas left", replicas), true
+		return "down, draining", display.Count(replicas, "replica") + " left", true
 	case report == nil:
 		return "down", "", true
 	case f.GetDraining() && replicas == 0 && blocks == 0 && known:
 		return "drained", "holds nothing", false
 	case f.GetDraining():
-		return "draining", fmt.Sprintf("%d replicas and %d blocks left", replicas, blocks), false
+		return "draining", leftText(uint64(replicas), blocks), false
 	case report.DataStalled:
 		return "stalled", "", true
 	case !report.Ready:
 		return "starting", "", true
 	}
 	return "ready", "", false
+}
+
+func leftText(replicas, blocks uint64) string {
+	return display.Count(replicas, "replica") + " and " + display.Count(blocks, "block") + " left"
 }
 
 // removed lists the nodes that are no members any more.
@@ -110,6 +114,21 @@ func (m *members) removed() (all []string) {
 		}
 	}
 	return all
+}
+
+// silent lists the members that do not answer, and are expected to.
+func (m *members) silent(st *client.ClusterStatus) []eggs.NodeID {
+	return slices.DeleteFunc(slices.Clone(st.Silent), func(id eggs.NodeID) bool {
+		return m.nodes[uint64(id)].GetRemoved() || m.nodes[uint64(id)].GetLost()
+	})
+}
+
+// silentText begins a sentence about one or more nodes that do not answer.
+func silentText(nodes []eggs.NodeID) string {
+	if len(nodes) == 1 {
+		return "Node " + display.ShortID(nodes[0]) + " does not answer"
+	}
+	return display.Count(len(nodes), "node") + " do not answer"
 }
 
 // nodeRow is a node in a table.

@@ -25,12 +25,10 @@ const (
 	maxEvents   = 8  // shown
 	oldEvents   = 30 // folded
 	maxNodes    = 12 // shown; the others are folded
-	maxDisks    = 24 // listed
+	maxDisks    = 24 // listed; /disks has all
 	maxProblems = 5  // shown; the others are folded
 	maxFolded   = 40 // problems; 'eggs status' has all
 	maxAlike    = 4  // problems with the same remedy that are shown
-
-	maxFoldedDisks = 60 // more are only counted: they are on the pages of their nodes
 )
 
 // view is what every page has.
@@ -51,6 +49,7 @@ type model struct {
 	now   time.Time
 	known surveyed
 	tasks []task
+	runs  []run
 }
 
 func newModel(st *client.ClusterStatus, now time.Time, top string) *model {
@@ -81,11 +80,12 @@ type page struct {
 	Tasks    []taskRow
 	Repair   string // what this node has repaired
 
-	Warnings []*wire.Problem
+	Warnings []warningRow
 	Backup   template.HTML // the last automatic one; empty if a warning says that there are none
 
 	Safety  safetyPanel
 	Charts  []chart
+	Missing string // whose work the charts lack
 	Metrics []metricsRow
 	Space   spacePanel
 
@@ -97,8 +97,7 @@ type page struct {
 	OthersAre     string
 	Removed       []string
 	Disks         []diskRow
-	OtherDisks    []diskRow // folded
-	DisksAre      string    // the others
+	DisksAre      string
 	DisksGone     string
 	Groups        groupsSum
 	Events        events
@@ -110,6 +109,8 @@ type problem struct {
 	More  []template.HTML // that are folded
 	Doing template.HTML
 }
+
+type warningRow struct{ What, Doing template.HTML }
 
 type taskRow struct{ What, Until template.HTML }
 
@@ -126,12 +127,14 @@ func (l *model) page() page {
 	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety()}
 	p.Volumes, p.Snapshots, p.Mirrors = l.volumes(), l.snapshots(), l.mirrors()
 	l.problems(&p)
-	p.Warnings = l.st.Warnings
-	if !slices.ContainsFunc(p.Warnings, func(w *wire.Problem) bool { return w.Code == health.CodeNoBackups }) {
+	for _, w := range l.st.Warnings {
+		p.Warnings = append(p.Warnings, warningRow{l.linked(w.What), l.remedy(w.Code, w.Doing)})
+	}
+	if !slices.ContainsFunc(l.st.Warnings, func(w *wire.Problem) bool { return w.Code == health.CodeNoBackups }) {
 		p.Backup = l.linked(health.LastBackup(l.st.Nodes, l.now))
 	}
-	h := hourOf(l.st.Nodes, l.now)
-	p.Charts, p.Metrics = h.charts(), h.table()
+	h := hourOf(l.runs, l.now)
+	p.Charts, p.Metrics, p.Missing = h.charts(), h.table(), l.missingWork()
 	l.nodes(&p)
 	l.disks(&p)
 	p.Groups = l.groupsSum()
@@ -143,18 +146,19 @@ func (l *model) page() page {
 func (l *model) problems(p *page) {
 	until := map[string]string{}
 	for _, t := range l.tasks {
-		until[t.What] = t.Until
+		until[t.key] = t.Until
 	}
 	reported := map[string]bool{}
 	all := l.group(l.st.Problems, func(w *wire.Problem) string {
-		reported[w.What] = true
-		if end := until[w.What]; end != "" && w.Doing != "" {
+		key := taskKey(w.Code, w.Subject)
+		reported[key] = true
+		if end := until[key]; end != "" && w.Doing != "" {
 			return w.Doing + "; " + end
 		}
 		return w.Doing
 	})
 	for _, t := range l.tasks {
-		if !reported[t.What] {
+		if !reported[t.key] {
 			p.Tasks = append(p.Tasks, taskRow{l.linked(t.What), template.HTML(template.HTMLEscapeString(t.Until))})
 		}
 	}
@@ -178,14 +182,14 @@ func (l *model) problems(p *page) {
 
 // group puts problems with the same remedy together, in the order of the first of each.
 func (l *model) group(all []*wire.Problem, doing func(*wire.Problem) string) (groups []problem) {
-	at := map[string]int{}
+	at := map[template.HTML]int{}
 	for _, w := range all {
-		text, what := doing(w), l.linked(w.What)
-		i, ok := at[text]
+		remedy, what := l.remedy(w.Code, doing(w)), l.linked(w.What)
+		i, ok := at[remedy]
 		switch {
-		case !ok || text == "":
-			at[text] = len(groups)
-			groups = append(groups, problem{What: []template.HTML{what}, Doing: l.linked(text)})
+		case !ok || w.Doing == "":
+			at[remedy] = len(groups)
+			groups = append(groups, problem{What: []template.HTML{what}, Doing: remedy})
 		case len(groups[i].What) < maxAlike:
 			groups[i].What = append(groups[i].What, what)
 		default:
@@ -198,7 +202,7 @@ func (l *model) group(all []*wire.Problem, doing func(*wire.Problem) string) (gr
 // idInText finds the ids of nodes and disks in a sentence. That of a disk may stand in brackets behind its path.
 var idInText = regexp.MustCompile(`\b(node|disk) ([0-9a-f]{8,16})\b|\(([0-9a-f]{8})\)`)
 
-// linked returns a sentence in which each id leads to its page, and each node has its host name.
+// linked returns a sentence in which each id and each page of the runbook is a link, and each node has its host name.
 func (v *view) linked(text string) template.HTML {
 	text = v.hosts.Annotate(text)
 	var b strings.Builder
@@ -214,7 +218,7 @@ func (v *view) linked(text string) template.HTML {
 		end = to
 	}
 	b.WriteString(template.HTMLEscapeString(text[end:]))
-	return template.HTML(b.String())
+	return template.HTML(v.linkRunbook(b.String()))
 }
 
 // nodes lists those first that need attention, then those that are leaving.
@@ -260,35 +264,27 @@ func counts(states map[string]int) string {
 	return strings.Join(all, ", ")
 }
 
-// disks lists those that need attention or are leaving. The others are folded, or only counted when there are many; so
-// are those of nodes that are down, where the node is the problem.
+// disks lists those that need attention or are leaving. It leaves out those of nodes that are down, where the node is
+// the problem.
 func (l *model) disks(p *page) {
-	var rest []diskRow
-	retired := 0
-	for _, n := range l.st.Routes.GetNodes() {
-		rows, gone := l.m.disksAt(l.Top, n.Id)
-		for _, d := range rows {
-			if d.rank >= rankLeaving && d.rank != rankDown {
-				p.Disks = append(p.Disks, d)
-			} else {
-				rest = append(rest, d)
-			}
-		}
-		retired += gone
-	}
-	sortDisks(p.Disks)
-	shown := min(len(p.Disks), maxDisks)
-	p.Disks, rest = p.Disks[:shown], append(rest, p.Disks[shown:]...)
-	p.DisksAre = sumOfDisks(rest)
-	if len(rest) <= maxFoldedDisks {
-		sortDisks(rest)
-		p.OtherDisks = rest
-	} else {
-		p.DisksAre += ". Each node's page lists its disks."
-	}
+	all, retired := l.allDisks()
+	p.DisksAre = sumOfDisks(all)
+	p.Disks = slices.DeleteFunc(all, func(d diskRow) bool { return d.rank < rankLeaving || d.rank == rankDown })
+	p.Disks = p.Disks[:min(len(p.Disks), maxDisks)]
 	if retired > 0 {
 		p.DisksGone = fmt.Sprintf("Retired, and not served any more: %s.", display.Count(retired, "disk"))
 	}
+}
+
+// allDisks returns the sorted disks of all nodes. retired counts the retired ones that no node serves.
+func (l *model) allDisks() (all []diskRow, retired int) {
+	for _, n := range l.st.Routes.GetNodes() {
+		rows, gone := l.m.disksAt(l.Top, n.Id)
+		all = append(all, rows...)
+		retired += gone
+	}
+	sortDisks(all)
+	return all, retired
 }
 
 // sortDisks puts those first that need attention, then the fullest.
@@ -309,6 +305,9 @@ func sumOfDisks(all []diskRow) string {
 		if d.Serves {
 			least, most = min(least, d.Fill), max(most, d.Fill)
 		}
+	}
+	if len(all) == 0 {
+		return "No node reports a disk"
 	}
 	if least > most { // none serves
 		return counts(states)

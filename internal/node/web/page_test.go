@@ -67,8 +67,10 @@ func TestLeavingPage(t *testing.T) {
 		"node 00000000 is draining: 3 replicas and 4 blocks left",
 		"! lost", "! down", "draining 3 replicas and 4 blocks left", "ready",
 		"Removed: ", "(h4:1) since",
-		"! full", "! slow", "no-write", "draining, 7 left", "1 silent", "! silent since 08:15:00", "retired",
+		"1 silent", "All disks", "! full", "! slow", "no-write", "draining, 7 left",
 		"Retired, and not served any more: 1 disk.", "Repair by this node: 12 files queued; 340 blocks")
+	inOrder(t, ask(serverOf(repairer{}), "/disks", t.Context()).Body.String(),
+		"! full", "! silent since 08:15:00", "no-write", "retired", "draining, 4 left")
 }
 
 // maxPage is how large the first page may be, however large the cluster is: a line of 1 Mbit/s, such as a phone's in a
@@ -89,13 +91,47 @@ func TestLargePage(t *testing.T) {
 		"restart it, or run 'eggs node remove --lost "+display.ShortID(madeUpID(40)),
 		"node "+display.ShortID(madeUpID(41)), "disk /mnt/d09",
 		"does not serve: input/output error", "more like these", "repair the disk",
-		"Operations", "queries", "12 failed, the last at", "Throughput", "Latency", "Space used", "free of", "59 to 68 % full",
+		"Operations", "queries", "12 failed, the last at", "Throughput", "Latency", "Space ! 2 nodes do not answer", "free of", "59 to 68 % full",
 		"node "+display.ShortID(madeUpID(70))+" is draining", "no estimate yet",
 		"Nodes", "! down", "! down", "! 19 of 20", "88 more: 87 ready, 1 draining",
-		"Disks", "! failed input/output error", "1,927 ok, 40 silent, 20 draining; 59 to 68 % full. Each node's page",
+		"Disks 1,927 ok, 40 silent, 20 draining, 13 failed; 59 to 68 % full. All disks", "! failed input/output error",
 		"Groups 257 of 257 groups have a leader")
 	if strings.Count(page, `href="./node/`+eggs.NodeID(madeUpID(99)).String()) == 0 {
 		t.Error("the last node can't be found")
+	}
+}
+
+// TestAllDisks: the list of all disks was missing above 60 disks.
+func TestAllDisks(t *testing.T) {
+	s := serverOf(shows{st: large(time.Now())})
+	header, _, _ := strings.Cut(ask(s, "/", t.Context()).Body.String(), "</header>")
+	if !strings.Contains(header, `<a href="./disks">`) {
+		t.Error("the header has no link to the disks")
+	}
+	if n := strings.Count(ask(s, "/disks", t.Context()).Body.String(), `href="./disk/`); n != largeNodes*largeDisks {
+		t.Errorf("%d disks are listed", n)
+	}
+}
+
+// TestUnknownSafety: with one node left of three, the page said that no file is unavailable.
+func TestUnknownSafety(t *testing.T) {
+	st := large(time.Now())
+	show := func() string { return ask(serverOf(shows{st: st}), "/", t.Context()).Body.String() }
+	st.Safety = &wire.Safety{Shards: eggs.Shards, Degraded: &wire.Tally{Files: 3, Bytes: 9}}
+	inOrder(t, show(), "Safety of files Class", "lost 0 0 B unavailable 0 0 B ! degraded 3 9 B")
+	st.Safety.Incomplete = 1
+	inOrder(t, show(), "1 of 256 shards are not counted. Class", "unknown unavailable unknown", "degraded at least 3")
+	clear(st.Routes.Leaders)
+	inOrder(t, show(), "All files of 256 shards without a leader are unavailable", "! unavailable unknown")
+}
+
+// TestTaskOfProblem: a task that is also a problem is shown once, however the two are worded.
+func TestTaskOfProblem(t *testing.T) {
+	st := leaving()
+	tasks := len(modelOfLeaving(st).page().Tasks)
+	st.Problems = []*wire.Problem{{Code: "node-lost", Subject: display.ShortID(uint64(3)), What: "it is lost"}}
+	if left := len(modelOfLeaving(st).page().Tasks); left != tasks-1 {
+		t.Errorf("%d of %d tasks are left", left, tasks)
 	}
 }
 
@@ -117,7 +153,7 @@ func TestDeadNodeOnPage(t *testing.T) {
 		})
 	}
 	page := ask(serverOf(shows{st: st}), "/", t.Context()).Body.String()
-	inOrder(t, page, "node "+display.ShortID(dead)+" (db40) at", "The runbook says what to do", "Used space includes parity",
+	inOrder(t, page, "node "+display.ShortID(dead)+" (db40) at", "(runbook)", "Used space includes parity",
 		"Nodes", display.ShortID(dead)+" db40", "Recent events", display.ShortID(dead)+" (db40); likewise 9 other disks")
 	if n := strings.Count(page, "no living node serves disk"); n != 1 {
 		t.Errorf("%d events about the disks of one node", n)
@@ -128,7 +164,7 @@ func TestDeadNodeOnPage(t *testing.T) {
 // style and script only if the content security policy has the hash.
 func TestSelfContained(t *testing.T) {
 	s := serverOf(shows{st: large(time.Now())})
-	for _, path := range []string{"/", "/groups", "/node/" + display.ShortID(madeUpID(7)), "/disk/" + display.ShortID(madeUpID(1007))} {
+	for _, path := range []string{"/", "/groups", "/disks", "/node/" + display.ShortID(madeUpID(7)), "/disk/" + display.ShortID(madeUpID(1007))} {
 		w := ask(s, path, t.Context())
 		if w.Code != 200 {
 			t.Fatalf("%s: %d: %s", path, w.Code, words(w.Body.String()))
@@ -156,21 +192,21 @@ func TestNodePage(t *testing.T) {
 	st := large(time.Now())
 	s := serverOf(shows{st: st})
 	inOrder(t, ask(s, "/node/"+display.ShortID(madeUpID(7)), t.Context()).Body.String(),
-		"Node "+eggs.NodeID(madeUpID(7)).String()+" is ready", "/mnt/d09", "does not serve",
+		"Node "+eggs.NodeID(madeUpID(7)).String()+": ready", "/mnt/d09", "does not serve",
 		"Operations", "Space", "Address 10.0.0.17:3447", "Failure domain rack 0", "Version 0.2.0", "Up 40 days",
 		"Disks", "! failed", "/mnt/d19", "Recent events", "placed 3 replicas")
 	inOrder(t, ask(s, "/node/"+eggs.NodeID(madeUpID(40)).String(), t.Context()).Body.String(),
-		"is down", "does not answer", "restart it", "Address 10.0.2.10:3447", "silent")
+		": down", "does not answer", "restart it", "Address 10.0.2.10:3447", "silent")
 }
 
 // TestDiskPage: the same for a disk.
 func TestDiskPage(t *testing.T) {
 	s := serverOf(shows{st: large(time.Now())})
 	inOrder(t, ask(s, "/disk/"+display.ShortID(madeUpID(1000)), t.Context()).Body.String(),
-		"Disk "+eggs.DiskID(madeUpID(1000)).String()+" is ok", "Space used", "free of", "Node "+display.ShortID(madeUpID(0)),
+		"Disk "+eggs.DiskID(madeUpID(1000)).String()+": ok", "Space used", "free of", "Node "+display.ShortID(madeUpID(0)),
 		"Path /mnt/d00", "Class hdd", "Blocks 400,000")
 	inOrder(t, ask(s, "/disk/"+display.ShortID(madeUpID(1149)), t.Context()).Body.String(),
-		"is failed: input/output error", "does not serve", "repair the disk", "Path /mnt/d09")
+		": failed (input/output error)", "does not serve", "repair the disk", "Path /mnt/d09")
 }
 
 // TestNoSuchPage: an id that doesn't exist, or is not clear, is answered in words, and so is a cluster that isn't

@@ -20,9 +20,12 @@ import (
 type task struct {
 	What  string
 	Until string // when it ends, as far as that is known
-	key   string // what is done, without how much is left
+	key   string // what is done, without how much is left; taskKey if the task can be a problem too
 	left  uint64
 }
+
+// taskKey identifies the task that belongs to a problem.
+func taskKey(code, subject string) string { return code + " " + subject }
 
 // maxLeaving is how many disks that blocks leave are listed; the others are summed.
 const maxLeaving = 8
@@ -34,14 +37,16 @@ func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]repair.Le
 		blocks, _ := m.blocks(f.Id)
 		switch {
 		case f.Removed:
-		case f.Lost && replicas > 0: // in the words of `eggs status`
-			all = append(all, task{key: "node " + display.ShortID(f.Id), left: replicas, What: fmt.Sprintf(
-				"node %s is lost: %d of its replicas are not replaced yet", display.ShortID(f.Id), replicas)})
+		case f.Lost && replicas > 0:
+			all = append(all, task{
+				key: taskKey("node-lost", display.ShortID(f.Id)), left: replicas,
+				What: fmt.Sprintf("node %s is lost: %s not replaced yet", display.ShortID(f.Id),
+					display.Count(replicas, "replica")),
+			})
 		case f.Draining && !f.Lost && m.reports[f.Id] != nil && replicas+blocks > 0:
 			all = append(all, task{
 				key: "node " + display.ShortID(f.Id), left: replicas + blocks,
-				What: fmt.Sprintf("node %s is draining: %d replicas and %s blocks left",
-					display.ShortID(f.Id), replicas, humanize.Comma(int64(blocks))),
+				What: fmt.Sprintf("node %s is draining: %s", display.ShortID(f.Id), leftText(replicas, blocks)),
 			})
 		}
 	}
@@ -50,9 +55,11 @@ func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]repair.Le
 	for _, n := range st.Nodes {
 		narrow += n.NarrowSpans
 	}
-	if narrow > 0 { // in the words of `eggs status`
-		all = append(all, task{key: "narrow spans", left: narrow, What: fmt.Sprintf(
-			"%d spans of files have fewer blocks than their policy asks for", narrow)})
+	if narrow > 0 {
+		all = append(all, task{
+			key: taskKey("spans-narrow", ""), left: narrow,
+			What: display.Count(narrow, "span") + " with fewer blocks than the policy asks for",
+		})
 	}
 	return all
 }
@@ -60,14 +67,15 @@ func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]repair.Le
 // leavingDisks lists the disks that blocks leave, but for those of draining nodes. Those with most blocks come first.
 func (m *members) leavingDisks(left map[eggs.DiskID]repair.Left) (all []task) {
 	for _, f := range m.facts.GetDisks() {
-		t := task{key: "disk " + display.ShortID(f.Id)}
+		t := task{key: taskKey("disk-leaving", eggs.DiskID(f.Id).String())}
 		switch on := left[eggs.DiskID(f.Id)]; {
 		case (f.Retired || f.Absent) && on.Blocks > 0:
 			t.left = on.Blocks
 			t.What = problems.LeftText(f, on)
 		case !f.Retired && f.Draining && !m.nodes[f.Node].GetDraining():
 			t.left = m.served[f.Id].GetBlocks()
-			t.What = fmt.Sprintf("disk %s is leaving and still has %d blocks", eggs.DiskID(f.Id), t.left)
+			t.What = fmt.Sprintf("disk %s is leaving and still has %s", eggs.DiskID(f.Id),
+				display.Count(t.left, "block"))
 		}
 		if t.left > 0 {
 			all = append(all, t)

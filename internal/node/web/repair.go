@@ -6,6 +6,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"eggsfs/internal/display"
 	"eggsfs/internal/metrics"
 )
 
@@ -27,15 +28,16 @@ func repairOf(r Reporter) string {
 		return ""
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "%d files queued; %d blocks (%s) repaired since it started, %d of them rebuilt from "+
-		"parity; %d blocks verified, %d bad", v[metrics.RepairQueue.Name], v[metrics.RepairedBlocks.Name],
-		humanize.IBytes(v[metrics.RepairedBytes.Name]), v[metrics.RebuiltBlocks.Name],
-		v[metrics.ScrubbedBlocks.Name], v[metrics.ScrubBadBlocks.Name])
+	fmt.Fprintf(&text, "%s queued; %s (%s) repaired since it started, %d of them rebuilt from parity; %s verified, "+
+		"%d bad", display.Count(v[metrics.RepairQueue.Name], "file"),
+		display.Count(v[metrics.RepairedBlocks.Name], "block"), humanize.IBytes(v[metrics.RepairedBytes.Name]),
+		v[metrics.RebuiltBlocks.Name], display.Count(v[metrics.ScrubbedBlocks.Name], "block"),
+		v[metrics.ScrubBadBlocks.Name])
 	if n := v[metrics.RepairFailures.Name]; n > 0 {
-		fmt.Fprintf(&text, "; %d attempts failed", n)
+		fmt.Fprintf(&text, "; %s failed", display.Count(n, "attempt"))
 	}
 	if n := v[metrics.LostSpans.Name]; n > 0 {
-		fmt.Fprintf(&text, "; %d times too few good blocks were reachable", n)
+		fmt.Fprintf(&text, "; %s too few good blocks were reachable", display.Count(n, "time"))
 	}
 	return text.String()
 }

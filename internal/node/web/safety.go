@@ -1,12 +1,14 @@
 package web
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
+	"eggsfs/internal/display"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
@@ -15,13 +17,14 @@ import (
 // safetyRow is one class of files on the first page.
 type safetyRow struct {
 	Class, Files, Bytes string
-	Bad                 bool // the class has files
+	Bad                 bool // the class has files, or must have
 }
 
 // safetyPanel is what the first page says about the safety of files.
 type safetyPanel struct {
-	Rows  []safetyRow
-	Notes []string
+	Rows    []safetyRow
+	Unknown string // why the counts are incomplete
+	Notes   []string
 }
 
 func (l *model) safety() safetyPanel {
@@ -30,16 +33,37 @@ func (l *model) safety() safetyPanel {
 		// Warnings are at the top of the page.
 		return slices.ContainsFunc(l.st.Warnings, func(w *wire.Problem) bool { return health.NoteOf(w) == note })
 	})}
+	leaderless := l.leaderlessShards() // a leader that has lost its majority still reports its last counts
+	uncounted := max(leaderless, eggs.Shards-int(s.GetShards())+int(s.GetIncomplete()))
 	for _, c := range safety.Shown {
 		t := safety.Tally(s, c.Bit)
-		p.Rows = append(p.Rows, safetyRow{
-			c.Text, humanize.Comma(int64(t.GetFiles())), humanize.IBytes(t.GetBytes()), t.GetFiles() > 0,
-		})
+		row := safetyRow{c.Text, humanize.Comma(int64(t.GetFiles())), humanize.IBytes(t.GetBytes()), t.GetFiles() > 0}
+		switch {
+		case uncounted > 0 && row.Bad:
+			row.Files, row.Bytes = "at least "+row.Files, "at least "+row.Bytes
+		case uncounted > 0:
+			row.Files, row.Bytes = "unknown", "unknown"
+			row.Bad = c.Bit == safety.Unavailable && leaderless > 0
+		}
+		p.Rows = append(p.Rows, row)
 	}
-	if s.GetIncomplete() > 0 || s.GetShards() < eggs.Shards {
-		p.Notes = append([]string{"not all shards are counted, so the numbers may be too low"}, p.Notes...)
+	if uncounted > 0 {
+		p.Unknown = fmt.Sprintf("The files of %d of %d shards are not counted.", uncounted, eggs.Shards)
+	}
+	if leaderless > 0 {
+		p.Unknown += " All files of " + display.Count(leaderless, "shard") + " without a leader are unavailable."
 	}
 	return p
+}
+
+func (l *model) leaderlessShards() int {
+	n := eggs.Shards
+	for g, leader := range l.st.Routes.GetLeaders() {
+		if g < eggs.Shards && leader != 0 {
+			n--
+		}
+	}
+	return n
 }
 
 // measureSafety gives a node's counts.

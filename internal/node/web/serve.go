@@ -61,6 +61,7 @@ func (s *Server) model(w http.ResponseWriter, name, top string) *model {
 	known := s.shards.get(s.report, st)
 	l := newModel(known.AddTo(st), now, top)
 	l.survey(known, &s.estimator)
+	l.runs = s.work.all()
 	return l
 }
 
@@ -103,6 +104,17 @@ func (s *Server) groupsPage(w http.ResponseWriter, _ *http.Request) {
 			Sum  groupsSum
 			Rows []groupRow
 		}{l.view, l.groupsSum(), l.groups()})
+	}
+}
+
+func (s *Server) disksPage(w http.ResponseWriter, _ *http.Request) {
+	if l := s.model(w, "notice page", "./"); l != nil {
+		all, _ := l.allDisks()
+		s.render(w, http.StatusOK, "all disks", struct {
+			view
+			Sum  string
+			Rows []diskRow
+		}{l.view, sumOfDisks(all), all})
 	}
 }
 

@@ -2,14 +2,18 @@ package web
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/model/placement"
+	"eggsfs/wire"
 )
 
 const (
@@ -24,8 +28,10 @@ const (
 
 // spacePanel is how full the cluster is.
 type spacePanel struct {
-	Classes []classPanel
-	Content string // the files and their size, if known
+	Classes   []classPanel
+	Content   string // the files and their size, if known
+	Available string // what df shows, and why that is less than the free space
+	Silent    string // the nodes whose space is not current
 }
 
 // classPanel is how full a storage class is, and will be.
@@ -57,22 +63,66 @@ func (l *model) space(history *spaceHistory) (p spacePanel) {
 	if u := l.known.usage; u != nil {
 		p.Content = display.Count(u.Files, "file") + " with " + humanize.IBytes(uint64(max(0, u.Bytes)))
 	}
-	for _, c := range health.SpaceOf(health.Input{Map: l.st.Routes, Nodes: l.st.Nodes, RootSpans: l.st.Spans}) {
+	if n := len(l.st.Spans); n > 0 && !l.st.Spans[n-1].Parity.Inline() {
+		largest := l.st.Spans[n-1]
+		p.Available = fmt.Sprintf("%s available for large files of %s, as df shows",
+			humanize.IBytes(placement.OutlookOf(l.st.Routes, largest).Available), largest.Parity)
+	}
+	if silent := l.m.silent(l.st); len(silent) > 0 {
+		p.Silent = silentText(silent)
+	}
+	routes := withExpectedDisks(l.st.Routes)
+	nodes := append(slices.Clone(l.st.Nodes), l.lastReportedDisks(routes))
+	for _, c := range health.SpaceOf(health.Input{Map: routes, Nodes: nodes, RootSpans: l.st.Spans}) {
 		samples, fill := history.of(c.Class), health.Fill(c.Free, c.Capacity)
 		panel := classPanel{
-			Name: c.Name, Text: spaceText(c.Free, c.Capacity), Fill: fill, Low: fill >= c.WarnAt, WarnAt: c.WarnAt,
+			Name: c.Name, Text: spaceText(c.Free, c.Capacity), Fill: fill, WarnAt: c.WarnAt,
 			Forecasts: forecasts(samples, c.Free-c.Unusable, l.now), Usable: 100,
 		}
 		if share := int(100 * (float64(c.Unusable) / float64(c.Capacity))); share > 0 {
 			panel.Usable -= share
-			panel.Unusable = fmt.Sprintf("%s of that can't be used safely. To use it, add disks to %s.",
-				humanize.IBytes(c.Unusable), c.AddTo)
+			panel.Unusable = humanize.IBytes(c.Unusable) + " of that can't be used safely"
+			if p.Silent == "" {
+				panel.Unusable += ". To use it, add disks to " + c.AddTo + "."
+			} else {
+				panel.Unusable += " for now."
+			}
 		}
+		panel.WarnAt = min(panel.WarnAt, panel.Usable)
+		panel.Low = fill >= panel.WarnAt
 		panel.drawHistory(samples, spaceSample{at: l.now, free: c.Free, capacity: c.Capacity})
 		panel.drawDisks(c.Fills)
 		p.Classes = append(p.Classes, panel)
 	}
 	return p
+}
+
+// withExpectedDisks returns a cluster map without those disks of dead nodes that would take no blocks on their return,
+// such as the retired ones of a lost node.
+func withExpectedDisks(routes *wire.Routes) *wire.Routes {
+	expected := &wire.Routes{
+		Nodes: routes.GetNodes(), MemberDisks: routes.GetMemberDisks(), MemberDomains: routes.GetMemberDomains(),
+	}
+	for d, isUp := range placement.DisksFor(routes, eggs.SpanClass{Class: eggs.ClassAny}) {
+		if isUp || d.Writable || d.Paused {
+			expected.Disks = append(expected.Disks, d)
+		}
+	}
+	return expected
+}
+
+// lastReportedDisks returns the disks of the nodes that do not answer, as the cluster map has them. The safe space
+// counts them, so the sums that it is compared with must too.
+func (l *model) lastReportedDisks(routes *wire.Routes) *wire.NodeStatus {
+	last := &wire.NodeStatus{}
+	for _, d := range routes.Disks {
+		if l.m.reports[d.Node] == nil && l.m.served[d.Id] == nil {
+			last.Disks = append(last.Disks, &wire.DiskStatus{
+				Id: d.Id, Node: d.Node, Class: d.Class, Capacity: d.Capacity, Free: d.Free, Writable: d.Writable,
+			})
+		}
+	}
+	return last
 }
 
 // trend is the net growth of used space. It is zero if too little is known.

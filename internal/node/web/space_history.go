@@ -41,17 +41,14 @@ func (s *Server) RecordSpace(now time.Time, routes *wire.Routes, policy eggs.Spa
 }
 
 func (h *spaceHistory) record(now time.Time, routes *wire.Routes, policy eggs.SpanPolicy) {
+	routes = withExpectedDisks(routes)
 	safe := health.Outlooks(routes, policy)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.safe = safe
-	alive := map[uint64]bool{}
-	for _, n := range routes.GetNodes() {
-		alive[n.Id] = n.Alive
-	}
 	disks, sums := map[uint64]*wire.RouteDisk{}, map[uint32]spaceSample{}
-	for _, d := range routes.GetDisks() {
-		if !alive[d.Node] || d.Capacity == 0 {
+	for _, d := range routes.Disks {
+		if d.Capacity == 0 {
 			continue
 		}
 		sum := sums[d.Class]

@@ -136,6 +136,34 @@ func TestUnequalNodes(t *testing.T) {
 	}
 }
 
+// TestSpaceWithDeadNode: the page compared the safe space of all nodes with the disks of the live ones. So it advised
+// adding disks to the dead node, and drew the warning above the unsafe fill. Its figures must be those of df.
+func TestSpaceWithDeadNode(t *testing.T) {
+	st := unequal(20)
+	s := serverOf(shows{st: st})
+	s.RecordSpace(noon, st.Routes, st.Spans)
+	const available = "240 GiB available for large files of 4+2, as df shows"
+	inOrder(t, ask(s, "/", t.Context()).Body.String(), available, "760 GiB free of 1000 GiB", "add disks")
+
+	st.Silent, st.Nodes = []eggs.NodeID{eggs.NodeID(st.Nodes[2].Id)}, st.Nodes[:2]
+	st.Routes.Nodes[2].Alive = false
+	s.RecordSpace(noon.Add(time.Minute), st.Routes, st.Spans)
+	page := ask(s, "/", t.Context()).Body.String()
+	inOrder(t, page, "Space ! Node 00000003 does not answer", available, "760 GiB free of 1000 GiB",
+		"warning at 51 %, unsafe above 60 %")
+	if strings.Contains(page, "add disks") {
+		t.Error("the page advises adding disks")
+	}
+	if all := s.space.of(0); all[0].percent() != all[1].percent() {
+		t.Errorf("the history jumps: %v", all)
+	}
+
+	for _, d := range st.Routes.Disks[8:] { // they are retired
+		d.Writable = false
+	}
+	inOrder(t, ask(s, "/", t.Context()).Body.String(), "640 GiB free of 800 GiB", "8 disks")
+}
+
 type values map[*metrics.Metric]float64
 
 func (v values) Value(m *metrics.Metric, x float64, _ ...string)    { v[m] = x }

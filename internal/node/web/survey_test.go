@@ -82,7 +82,8 @@ func TestSurveyedProblems(t *testing.T) {
 // TestEmphasis: notes were red, while files at risk were plain.
 func TestEmphasis(t *testing.T) {
 	st := leaving()
-	st.Safety = &wire.Safety{AtRisk: &wire.Tally{Files: 7}}
+	st.Safety = &wire.Safety{Shards: eggs.Shards, AtRisk: &wire.Tally{Files: 7}}
+	st.Routes.Leaders = slices.Repeat([]uint64{1}, eggs.Groups)
 	st.Warnings = []*wire.Problem{{What: "no backups"}}
 	page := ask(serverOf(shows{st: st}), "/", t.Context()).Body.String()
 	if !strings.Contains(page, "<p><b>Note: no backups") || strings.Count(page, `<tr class="warn">`) != 1 {

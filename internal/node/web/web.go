@@ -67,6 +67,7 @@ type Server struct {
 	shards    survey
 	estimator estimator
 	space     spaceHistory
+	work      workHistory
 	recovery  diskRecovery
 }
 
@@ -145,6 +146,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /{$}", s.firstPage("page"))
 	mux.HandleFunc("GET /node/{id}", s.detailPage("node", (*model).nodeIDs, (*model).node))
 	mux.HandleFunc("GET /disk/{id}", s.detailPage("disk", (*model).diskIDs, (*model).disk))
+	mux.HandleFunc("GET /disks", s.disksPage)
 	mux.HandleFunc("GET /groups", s.groupsPage)
 	mux.HandleFunc("GET /docs/all", s.wholeManual)
 	mux.HandleFunc("GET /docs/{page...}", s.manualPage("."))
@@ -162,6 +164,9 @@ func (s *Server) cluster() (*client.ClusterStatus, error) {
 		defer cancel()
 		s.status, s.err = s.report.ClusterStatus(ctx)
 		s.asked = time.Now()
+		if s.err == nil {
+			s.work.record(s.asked, s.status.Nodes)
+		}
 	}
 	return s.status, s.err
 }
