@@ -8,7 +8,7 @@ declare -A package=(
   [emacs]=emacs-nox [aws]=awscli [systemd-nspawn]=systemd-container [systemd-analyze]=systemd [smbd]=samba
   [gencat]=libc6-dev [scp]=openssh-client [sftp-server]=openssh-sftp-server
   [qemu-aarch64]=qemu-user [dpkg-deb]=dpkg [rpm2archive]=rpm2cpio [mkfs.xfs]=xfsprogs
-  [qemu-system-x86_64]=qemu-system-x86 [mdb_load]=lmdb-utils
+  [qemu-system-x86_64]=qemu-system-x86 [mdb_load]=lmdb-utils [chromedriver]=chromium-driver
 )
 list=false
 if [ "$1" = --list ]; then list=true && shift; fi

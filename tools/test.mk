@@ -66,7 +66,8 @@ deps: ## install the programs that make check needs; starts no service (as root,
 
 # What the tests run, beside promtool and helm.
 PROGRAMS := fusermount3 rsync git tar curl python3 sqlite3 vim setfattr setfacl ip tc nft mkfs.xfs systemd-analyze \
-  /usr/bin/aws /usr/bin/s3cmd /usr/bin/rclone /usr/bin/restic mdb_load python3-h5py python3-numpy gfortran
+  /usr/bin/aws /usr/bin/s3cmd /usr/bin/rclone /usr/bin/restic mdb_load python3-h5py python3-numpy gfortran \
+  chromium chromedriver
 # For the race detector. gencat comes with the headers of the C library.
 C_COMPILER := gcc gencat
 needs:
