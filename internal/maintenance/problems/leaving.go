@@ -45,7 +45,8 @@ func (f *Findings) addLeavingDisks(
 			tell("disk-leaving", d.String(), doing+"; they count again if the disk returns", "%s", LeftText(fact, n))
 		case m.HasOnlyGarbage(ctx, d):
 			tell("disk-drained", d.String(), "run 'eggs disk retire "+d.String()+"'",
-				"disk %s is drained, but %s%d blocks that no file needs can't be erased", d, n.Accuracy, n.Blocks)
+				"disk %s is drained, but %s%s that no file needs can't be erased", d, n.Accuracy,
+				display.Count(n.Blocks, "block"))
 		default:
 			tell("disk-leaving", d.String(), doing, "%s", LeftText(fact, n))
 		}
@@ -58,9 +59,10 @@ func (f *Findings) addLeavingDisks(
 
 // LeftText says what the shards still have on a disk that blocks leave.
 func LeftText(f *wire.DiskFact, n repair.Left) string {
-	id := eggs.DiskID(f.GetId())
+	state := "leaving"
 	if f.GetAbsent() {
-		return fmt.Sprintf("disk %s is absent and still has %s%d blocks of %d files", id, n.Accuracy, n.Blocks, n.Files)
+		state = "absent"
 	}
-	return fmt.Sprintf("disk %s is leaving and still has %s%d blocks of %d files", id, n.Accuracy, n.Blocks, n.Files)
+	return fmt.Sprintf("disk %s is %s and still has %s%s of %s", eggs.DiskID(f.GetId()), state, n.Accuracy,
+		display.Count(n.Blocks, "block"), display.Count(n.Files, "file"))
 }
