@@ -91,6 +91,7 @@ func TestStaleCopies(t *testing.T) {
 func TestMarkerWarnings(t *testing.T) {
 	for name, want := range map[string]string{
 		"store-copy-incomplete.j": "store-copy-stale", "store-copy-damaged.j": "verify-failed",
+		"store-copy-failing.j": "store-copy-stale",
 		"failed-mirror-verify": "verify-failed", "other.j": "",
 	} {
 		got := ""

@@ -57,6 +57,14 @@ func markerWarnings(snapshots []*wire.NamedSnapshot) (all []*wire.Problem) {
 				What:  fmt.Sprintf("the copy of job %s in an object store keeps leaving files out", display.Quote(job)),
 				Doing: "exceptions.txt in the store has the files and the causes; the store may be full",
 			})
+		case strings.HasPrefix(s.Name, health.MarkerCopyFailing):
+			all = append(all, &wire.Problem{
+				Code: health.CodeStoreCopyStale, Subject: root.String() + ":" + display.Quote(job) + ":failing",
+				What: fmt.Sprintf("the copy of job %s in an object store keeps failing, or has hung",
+					display.Quote(job)),
+				Doing: fmt.Sprintf("the job's log has the cause: run 'journalctl -u eggs-rclone@%s' on its machine",
+					display.Quote(job)),
+			})
 		case strings.HasPrefix(s.Name, health.MarkerCopyDamaged):
 			all = append(all, &wire.Problem{
 				Code: health.CodeVerifyFailed, Subject: root.String() + ":" + display.Quote(job),

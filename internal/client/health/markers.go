@@ -7,6 +7,8 @@ import "time"
 const (
 	// MarkerCopyIncomplete precedes the name of a job of 'eggs store copy' that has left files out for MaxCopyAge.
 	MarkerCopyIncomplete = "store-copy-incomplete."
+	// MarkerCopyFailing precedes the name of a job whose last three runs have failed, or one of whose runs has hung.
+	MarkerCopyFailing = "store-copy-failing."
 	// MarkerCopyDamaged precedes the name of a job whose copy has failed its verification.
 	MarkerCopyDamaged = "store-copy-damaged."
 	// MarkerReplicaDiffers is in a mirror's replica that has failed its verification.

@@ -24,12 +24,17 @@ import (
 // onBucket returns a site whose job runs rclone against a strict bucket. Files with the content inBlocks are piped.
 // Each response ends after cutAfter bytes.
 func onBucket(t *testing.T, cutAfter int) (*site, *strictbucket.Bucket) {
+	bucket := &strictbucket.Bucket{}
+	return onServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		bucket.ServeHTTP(&cutWriter{w, cutAfter}, r)
+	})), bucket
+}
+
+// onServer returns a site whose job runs rclone against an S3 server.
+func onServer(t *testing.T, handler http.Handler) *site {
 	needs.Time(t)
 	needs.Programs(t, "rclone")
-	s, bucket := &site{T: t}, &strictbucket.Bucket{}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		bucket.ServeHTTP(&cutWriter{w, cutAfter}, r)
-	}))
+	s, server := &site{T: t}, httptest.NewServer(handler)
 	t.Cleanup(server.Close)
 	t.Setenv("RCLONE_CONFIG", os.DevNull)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
@@ -41,12 +46,17 @@ func onBucket(t *testing.T, cutAfter int) (*site, *strictbucket.Bucket) {
 	}
 	s.w, s.c = memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	s.newJob()
-	store, err := rclone.New(t.Context(), rclone.Config{
-		Remote: "store:bucket/job", Temp: t.TempDir(), Writes: true, PipeBytes: int64(len(inBlocks)),
+	s.job.BatchFiles, s.job.CheckpointEvery = 0, time.Hour
+	s.useRclone(0)
+	return s
+}
+
+func (s *site) useRclone(maxIdle time.Duration) {
+	store, err := rclone.New(s.Context(), rclone.Config{
+		Remote: "store:bucket/job", Temp: s.TempDir(), PipeBytes: int64(len(inBlocks)), MaxIdle: maxIdle,
 	})
-	require.NoError(t, err)
-	s.job.Store, s.job.BatchFiles, s.job.CheckpointEvery = store, 0, time.Hour
-	return s, bucket
+	require.NoError(s, err)
+	s.job.Store = store
 }
 
 func TestStrictBucket(t *testing.T) {

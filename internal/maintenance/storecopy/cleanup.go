@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"eggsfs/client"
@@ -214,7 +216,8 @@ func (r *run) emptyNext(ctx context.Context, changed manifest.Parts) error {
 	return cmp.Or(r.deleteAll(ctx, left), r.Store.Prune(ctx, manifest.Next.Dir()))
 }
 
-// move moves objects to tree/. One that the store does not take there is copied to other/.
+// move moves objects to tree/. One whose name the store refuses there is copied to other/. Any other failure ends
+// the run, and the next one tries again.
 func (r *run) move(ctx context.Context, all []*manifest.Entry) error {
 	if !r.record.Cleanup.Deleted {
 		r.record.Cleanup.Deleted = true
@@ -236,17 +239,19 @@ func (r *run) move(ctx context.Context, all []*manifest.Entry) error {
 		return cmp.Or(moveErr, err)
 	}
 	for i, e := range all {
-		if _, ok := left[keys[i]]; !ok {
+		_, isLeft := left[keys[i]]
+		if !isLeft || !errors.Is(moveErr, objects.BadName(e.KeyIn(manifest.Tree))) {
 			continue
 		}
 		if err := r.Store.Copy(ctx, keys[i], e.KeyIn(manifest.Other)); err != nil {
 			return err
 		}
 		delete(left, keys[i])
-		r.sayf("%q is stored as %s: %v", e.Path, e.KeyIn(manifest.Other), cmp.Or(moveErr, errNotMoved))
+		r.sayf("%q is stored as %s: %v", e.Path, e.KeyIn(manifest.Other), moveErr)
 	}
-	if len(left) > 0 { // the store spells their keys differently
-		return fmt.Errorf("move %s/%s: %w", r.Store, manifest.Next.Dir(), cmp.Or(moveErr, errNotMoved))
+	if len(left) > 0 {
+		first := slices.Min(slices.Collect(maps.Keys(left)))
+		return fmt.Errorf("move %q in %s: %w", first, r.Store, cmp.Or(moveErr, errNotMoved))
 	}
 	r.Progress.Done.Add(int64(len(all)))
 	return nil

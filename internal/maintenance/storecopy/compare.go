@@ -18,6 +18,11 @@ func (u *uploader) skipEqual(ctx context.Context, files []*file) error {
 		return nil
 	}
 	for _, f := range files {
+		// A file in other/ is uploaded again, since the store may take its name by now.
+		misplaced := f.old.HasObject() && f.old.Place == manifest.Other && f.FitsTree()
+		if misplaced {
+			continue
+		}
 		if f.old.HasObject() && f.old.Type() == f.Type() {
 			f.Place, f.Run = f.old.Place, f.old.Run
 		} else if f.FitsTree() {
@@ -25,6 +30,20 @@ func (u *uploader) skipEqual(ctx context.Context, files []*file) error {
 		}
 	}
 	return u.compare(ctx, selected(files, (*file).HasObject), func(f *file) string { return f.Keys()[0] })
+}
+
+// listOthers returns the keys in other/, or anyKey if they are too many.
+func (u *uploader) listOthers(ctx context.Context) (rejections, error) {
+	keys := rejections{}
+	return keys, u.Store.List(ctx, manifest.Other.Dir(), func(key string) error {
+		keys.add(key)
+		return nil
+	})
+}
+
+// mayBeUnmoved reports whether an entry's object may have gone from next/ to other/. tree/ then has an earlier version.
+func (u *uploader) mayBeUnmoved(e *manifest.Entry) bool {
+	return e.Place == manifest.Next && (u.others[anyKey] || u.others[e.KeyIn(manifest.Other)])
 }
 
 // compare clears wanted for each file whose content is at its key. It downloads only the objects for which neither the
@@ -69,7 +88,7 @@ func (u *uploader) compare(ctx context.Context, files []*file, key func(*file) s
 		case sum != "":
 			f.wanted = sum != f.md5
 			continue
-		case f.old.HasObject() && key(f) == f.old.Keys()[0]:
+		case f.old.HasObject() && key(f) == f.old.Keys()[0] && !u.mayBeUnmoved(f.old):
 			f.wanted = f.SHA256 != f.old.SHA256
 			continue
 		}

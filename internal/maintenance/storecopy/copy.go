@@ -37,6 +37,8 @@ type Options struct {
 	Problem func(path string, err error)
 	// SkipDamaged has Restore finish its target although objects are missing or damaged.
 	SkipDamaged bool
+	// Path limits Restore to a directory or a file: relative to the copy's root, or absolute as in the source.
+	Path string
 }
 
 func (o Options) withDefaults() Options {

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/maintenance/storecopy/manifest"
+	"eggsfs/internal/maintenance/storecopy/objects"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memstore"
 	"eggsfs/internal/testing/require"
@@ -50,7 +51,7 @@ func TestRefusedUploadsAreRetried(t *testing.T) {
 				_, exists := s.store.Objects[key]
 				isLeftover := exists && strings.HasPrefix(key, "next/")
 				if !isLeftover && slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(key, p) }) {
-					return errors.New("refused")
+					return objects.BadName(key)
 				}
 				return nil
 			}

@@ -7,7 +7,7 @@
 //	spare.json      the same, written first. It counts if copy.json is truncated or absent
 //	manifest/       see package manifest
 //	tree/           an object for each file and symlink, under its path
-//	other/          the objects whose paths cannot be keys
+//	other/          the objects whose paths cannot be keys. A passing error puts none here (putByHash)
 //	next/           during a run: the objects that will replace some in tree/
 //	held/           former objects, among which may be the last copy of a file that has failed (held.go)
 //	exceptions.txt  the manifest's problems, for people
@@ -30,5 +30,6 @@
 // since. One that fails again without progress gives way to a newer one (supersede.go).
 //
 // A resync uses no base. It compares each file with its object (compare.go), and deletes the objects that the
-// manifest lacks. A store of format 1 gets its manifest by a resync with its own snapshot.
+// manifest lacks. It tries the paths of the files in other/ again. A store of format 1 gets its manifest by a
+// resync with its own snapshot.
 package storecopy

@@ -24,8 +24,13 @@ func (r *run) updateMarkers(ctx context.Context) error {
 	return r.setMarker(ctx, health.MarkerCopyDamaged, len(rejected) > 0)
 }
 
+// MarkFailing begins or ends the status's warning that the job's runs fail or hang.
+func (r *Job) MarkFailing(ctx context.Context, failing bool) error {
+	return r.setMarker(ctx, health.MarkerCopyFailing, failing)
+}
+
 // setMarker creates or removes a marker. It replaces one that is still wanted, so that it retains no old files.
-func (r *run) setMarker(ctx context.Context, prefix string, wanted bool) error {
+func (r *Job) setMarker(ctx context.Context, prefix string, wanted bool) error {
 	all, err := r.Cluster.NamedSnapshots(ctx, r.Root)
 	name := prefix + r.Name
 	if i := slices.IndexFunc(all, func(s client.NamedSnapshot) bool { return s.Name == name }); i >= 0 {

@@ -41,7 +41,7 @@ type Record struct {
 	Cleanup    *Cleanup  `json:"cleanup,omitempty"`
 	Behind     *Behind   `json:"behind,omitempty"`
 	Held       bool      `json:"held,omitempty"`   // held/ has objects
-	Strays     bool      `json:"strays,omitempty"` // a superseded run may have left objects
+	Strays     bool      `json:"strays,omitempty"` // a superseded run or a failed upload may have left objects
 	fromSpare  bool
 }
 

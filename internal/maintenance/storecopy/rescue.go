@@ -43,7 +43,7 @@ func (u *uploader) rescue(ctx context.Context, files []*file) error {
 		if f.readErr != nil {
 			f.Problem = "the source cannot read it: " + display.ErrorText(f.readErr)
 		} else {
-			f.Problem = "the upload has failed: " + display.ErrorText(f.putErr)
+			f.Problem = uploadProblem(f.putErr)
 		}
 	}
 	return nil

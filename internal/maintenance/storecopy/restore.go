@@ -43,11 +43,15 @@ type names []*manifest.Entry
 // Restore writes the copy into an empty directory, or continues an interrupted restore of the same manifest. It writes
 // nothing unless the whole manifest is intact, and no file whose checksum is wrong. It goes on after a problem with one
 // file: see the Report.
+//
+// With Options.Path, the directory stands for that path, or for its parent if it is a file. Only the objects below the
+// path, and the parts of the manifest that have them, are read.
 func Restore(ctx context.Context, o Options, to target.Target) (Report, error) {
 	read, err := beginReading(ctx, o)
 	if err != nil {
 		return Report{}, err
 	}
+	to = rebased{to, read.branch.top.Path}
 	r := &restorer{reading: read, to: to, temp: spill.New(ctx, o.Spill)}
 	r.linked, r.dirs = r.temp.Strings(), r.temp.Strings()
 	defer r.linked.Close()
@@ -57,7 +61,10 @@ func Restore(ctx context.Context, o Options, to target.Target) (Report, error) {
 		return r.eachByLevel(ctx, levelsOf(dirs), to.Mkdir)
 	}}
 	r.Progress.begin("restoring", r.report.Entries)
-	r.resumed, err = to.Begin(ctx, ".eggs-restore-"+r.sum[:16])
+	if r.branch.top.Path != r.branch.path {
+		r.Progress.Total.Add(1)
+	}
+	r.resumed, err = to.Begin(ctx, r.branch.marker(r.sum))
 	for _, pass := range []func(context.Context) error{r.createEntries, r.createLinked, r.finishDirs} {
 		if err == nil {
 			err = pass(ctx)
@@ -98,7 +105,7 @@ func (r *restorer) eachPostponed(from *spill.Strings, visit func(key string, e *
 
 // createEntries creates the directories, and the files that have one name.
 func (r *restorer) createEntries(ctx context.Context) error {
-	for e, err := range r.parts.Entries(ctx, r.Store) {
+	for e, err := range r.entries(ctx) {
 		if err != nil {
 			return err
 		}

@@ -2,11 +2,13 @@ package storecopy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"time"
 
+	"eggsfs/internal/display"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/maintenance/storecopy/objects"
@@ -32,6 +34,7 @@ type uploader struct {
 	lastCheckpoint time.Time
 	renamedDirs    *spill.Strings // the new path, a zero byte, and the former path
 	rejected       rejections     // in a resync
+	others         rejections     // in a resync: the keys in other/
 }
 
 // upload stores the new content and the new manifest.
@@ -45,6 +48,9 @@ func (r *run) upload(ctx context.Context, p *plan) (sum string, t manifest.Total
 	}
 	if p.resync {
 		if u.rejected, err = readRejections(ctx, r.Store); err != nil {
+			return "", t, err
+		}
+		if u.others, err = u.listOthers(ctx); err != nil {
 			return "", t, err
 		}
 	}
@@ -198,14 +204,33 @@ func (u *uploader) placeByPath(files []*file) []*file {
 
 func (f *file) uploadKey() string { return f.KeyIn(f.Place) }
 
-// putByHash is for the paths that cannot be keys, or that this store has refused.
+// putByHash is for the paths that cannot be keys, or that the store has refused by name. It also takes a file that has
+// failed for an unknown cause, unless that has an object in tree/. Such a file keeps its problem, so that each later
+// run tries its path again.
 func (u *uploader) putByHash(ctx context.Context, files []*file) error {
-	files = selected(files, func(f *file) bool { return objects.MayConcernName(f.putErr) })
+	inDoubt := map[*file]error{}
+	files = selected(files, func(f *file) bool {
+		if !f.FitsTree() || errors.Is(f.putErr, objects.BadName(f.uploadKey())) {
+			return true
+		}
+		inTree := f.old.HasObject() && f.old.Place != manifest.Other
+		if inTree || !objects.MayConcernName(f.putErr) {
+			return false
+		}
+		inDoubt[f] = f.putErr
+		return true
+	})
 	for _, f := range files {
 		f.Place, f.Run = manifest.Other, u.pending.Run
 	}
-	return u.put(ctx, files)
+	err := u.put(ctx, files)
+	for f, cause := range inDoubt {
+		f.Problem = uploadProblem(cause)
+	}
+	return err
 }
+
+func uploadProblem(cause error) string { return "the upload has failed: " + display.ErrorText(cause) }
 
 // put uploads files to their places. Those that fail stay wanted.
 func (u *uploader) put(ctx context.Context, files []*file) error {
@@ -237,13 +262,15 @@ func (u *uploader) put(ctx context.Context, files []*file) error {
 		f.wanted = false
 		u.uploaded++
 	}
-	u.deleteRemains(ctx, failed)
+	mayExist := func(key string) bool { return !errors.Is(putErr, objects.BadName(key)) }
+	if !u.deleteRemains(ctx, failed) && slices.ContainsFunc(failed, mayExist) {
+		u.record.Strays = true
+	}
 	return nil
 }
 
 // deleteRemains deletes the truncated objects that failed writes may have left. No manifest needs their keys.
-func (r *run) deleteRemains(ctx context.Context, keys []string) {
-	if len(keys) > 0 {
-		_ = r.Store.Delete(ctx, keys) // a store that has refused a key may refuse its deletion too
-	}
+// It reports its success: a store that has refused a key may refuse its deletion too.
+func (r *run) deleteRemains(ctx context.Context, keys []string) bool {
+	return len(keys) == 0 || r.Store.Delete(ctx, keys) == nil
 }

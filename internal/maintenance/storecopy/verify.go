@@ -25,12 +25,13 @@ type Report struct {
 	ListErr error `json:"-"`
 }
 
-// reading is the state of a pass over a whole copy.
+// reading is the state of a pass over a copy.
 type reading struct {
 	Options
 	record Record
 	sum    string // of the manifest
 	parts  manifest.Parts
+	branch branch
 
 	mu     sync.Mutex
 	report Report
@@ -42,10 +43,11 @@ func (o *Options) openChecked(ctx context.Context, sum string) (manifest.Parts, 
 		return nil, err
 	}
 	o.Progress.begin("checking the manifest", parts.Totals().Entries)
-	return parts, parts.Check(ctx, o.Store, o.Progress.advance)
+	return parts, parts.Check(ctx, o.Store, "", func(*manifest.Entry) { o.Progress.advance() })
 }
 
-// beginReading checks the whole manifest. Until a first run has finished, that is its last checkpoint.
+// beginReading checks the manifest, as far as o.Path needs it. Until a first run has finished, the manifest is its last
+// checkpoint.
 func beginReading(ctx context.Context, o Options) (r *reading, err error) {
 	r = &reading{Options: o.withDefaults()}
 	if r.record, err = ReadRecord(ctx, o.Store); err != nil {
@@ -64,9 +66,9 @@ func beginReading(ctx context.Context, o Options) (r *reading, err error) {
 		r.note(&r.report.Exceptions, "",
 			fmt.Errorf("the first run has not finished: all paths after %q are missing", pending.Reached))
 	}
-	r.parts, err = r.openChecked(ctx, r.sum)
-	totals := r.parts.Totals()
-	r.report.Entries, r.report.Bytes = totals.Entries, totals.Bytes
+	if r.parts, err = manifest.Open(ctx, r.Store, r.sum); err == nil {
+		err = r.checkBranch(ctx)
+	}
 	return r, r.explain(ctx, err)
 }
 
@@ -102,6 +104,7 @@ func (r *reading) explain(ctx context.Context, err error) error {
 // Verify downloads every object, and compares it with the manifest. It needs no cluster. It writes only the list of
 // the objects that it rejects.
 func Verify(ctx context.Context, o Options) (Report, error) {
+	o.Path = ""
 	r, err := beginReading(ctx, o)
 	if errors.Is(err, manifest.ErrDamaged) {
 		return Report{ListErr: rejections{manifest.Dir: true}.save(ctx, o.Store, false)}, err

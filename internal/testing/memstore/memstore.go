@@ -57,7 +57,7 @@ func (s *Store) fault(key string) error {
 func (s *Store) write(key string, content []byte) error {
 	for other := range s.Objects {
 		if strings.HasPrefix(other, key+"/") || strings.HasPrefix(key, other+"/") {
-			return fmt.Errorf("write %q: %q is in the way", key, other)
+			return fmt.Errorf("write %q: %q is in the way: %w", key, other, objects.BadName(key))
 		}
 	}
 	err := s.fault(key)
@@ -70,7 +70,7 @@ func (s *Store) write(key string, content []byte) error {
 }
 
 // Put implements objects.Store.
-func (s *Store) Put(_ context.Context, uploads []objects.Upload) (first error) {
+func (s *Store) Put(_ context.Context, uploads []objects.Upload) (all error) {
 	for _, u := range uploads {
 		var content bytes.Buffer
 		err := u.Write(&content)
@@ -78,9 +78,9 @@ func (s *Store) Put(_ context.Context, uploads []objects.Upload) (first error) {
 			s.Uploaded = append(s.Uploaded, u.Key)
 			err = s.write(u.Key, content.Bytes())
 		}
-		first = cmp.Or(first, err)
+		all = errors.Join(all, err)
 	}
-	return first
+	return all
 }
 
 // Get implements objects.Store.
@@ -144,17 +144,17 @@ func (s *Store) CopyAll(_ context.Context, from, to string, names []string) (fir
 }
 
 // Move implements objects.Store.
-func (s *Store) Move(ctx context.Context, from, to string, names []string) (first error) {
+func (s *Store) Move(ctx context.Context, from, to string, names []string) (all error) {
 	for _, name := range names {
 		if content, ok := s.Objects[from+name]; ok {
 			err := s.write(to+name, content)
 			if err == nil {
 				err = s.Delete(ctx, []string{from + name})
 			}
-			first = cmp.Or(first, err)
+			all = errors.Join(all, err)
 		}
 	}
-	return first
+	return all
 }
 
 // Delete implements objects.Store.

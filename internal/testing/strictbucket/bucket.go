@@ -30,6 +30,8 @@ type object struct {
 
 // Bucket is an http.Handler. The zero value is a bucket that has yet to be created.
 type Bucket struct {
+	NeverBusy bool // no request gets SlowDown
+
 	mu        sync.Mutex
 	objects   map[string]*object
 	parts     map[string]map[int][]byte
@@ -79,8 +81,9 @@ func (b *Bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.requests++
+	busy := !b.NeverBusy && b.requests%busyOneIn == 0
 	switch key := keyOf(r.URL.Path); {
-	case err != nil || b.requests%busyOneIn == 0:
+	case err != nil || busy:
 		fail(w, http.StatusServiceUnavailable, "SlowDown")
 	case key == "" && r.Method == http.MethodPut && b.objects == nil:
 		b.objects, b.parts = map[string]*object{}, map[string]map[int][]byte{}

@@ -36,11 +36,11 @@ func (e *Entry) check() error {
 	return nil
 }
 
-// Check reads a whole manifest, and fails unless it describes a tree. In particular no path occurs twice, or leads
-// through a symlink. It calls progress for each entry.
-func (parts Parts) Check(ctx context.Context, s objects.Store, progress func()) error {
+// Check reads what Branch yields, and fails unless that describes a tree. In particular no path occurs twice, or leads
+// through a symlink. It calls visit for each entry.
+func (parts Parts) Check(ctx context.Context, s objects.Store, path Text, visit func(*Entry)) error {
 	var last *Entry
-	for e, err := range parts.Entries(ctx, s) {
+	for e, err := range parts.Branch(ctx, s, path) {
 		if err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func (parts Parts) Check(ctx context.Context, s objects.Store, progress func()) 
 				s, Dir, ErrDamaged, e.Path)
 		}
 		last = e
-		progress()
+		visit(e)
 	}
 	return nil
 }

@@ -64,6 +64,9 @@ func Below(path, dir Text) bool {
 	return len(path) > len(dir) && path[len(dir)] == '/' && path[:len(dir)] == dir
 }
 
+// Within reports whether a path is dir, or in it at any depth. dir may be the root.
+func Within(path, dir Text) bool { return dir == "" || path == dir || Below(path, dir) }
+
 // Place says where the object of an entry is.
 type Place string
 

@@ -143,6 +143,29 @@ func (parts Parts) Entries(ctx context.Context, s objects.Store) iter.Seq2[*Entr
 	}
 }
 
+// Branch iterates over the ancestors of a path, the path, and all below it. It reads only the parts that have them. The
+// parts must be all of a manifest.
+func (parts Parts) Branch(ctx context.Context, s objects.Store, path Text) iter.Seq2[*Entry, error] {
+	ancestral := map[int]bool{0: true}
+	for dir := path; dir != ""; dir, _ = Split(dir) {
+		ancestral[parts.Find(dir)] = true
+	}
+	var needed Parts
+	for i, p := range parts {
+		if ancestral[i] || Within(p.First, path) {
+			needed = append(needed, p)
+		}
+	}
+	return func(yield func(*Entry, error) bool) {
+		for e, err := range needed.Entries(ctx, s) {
+			wanted := err != nil || Within(e.Path, path) || Within(path, e.Path)
+			if wanted && !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
 func (p Part) decode(packed []byte) (entries []*Entry, err error) {
 	text, err := unpack(packed, p.Sum)
 	if err != nil {

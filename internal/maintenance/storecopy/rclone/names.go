@@ -4,7 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/md5"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -32,8 +32,12 @@ func (s *Store) Stat(ctx context.Context, keys []string) (map[string]objects.Inf
 	if len(keys) == 0 {
 		return found, nil
 	}
-	p := s.commandFor(ctx, keys, "lsf", s.at(""), "-R", "--files-only", "--format=hsp", "--hash=MD5")
-	return found, p.lines(func(line string) error {
+	run := func(p *process) error { return p.readInfos(found) }
+	return found, s.withKeys(ctx, keys, run, "lsf", s.at(""), "-R", "--files-only", "--format=hsp", "--hash=MD5")
+}
+
+func (p *process) readInfos(found map[string]objects.Info) error {
+	return p.lines(func(line string) error {
 		sum, rest, _ := strings.Cut(line, ";")
 		digits, key, _ := strings.Cut(rest, ";")
 		size, err := strconv.ParseInt(digits, 10, 64)
@@ -56,22 +60,50 @@ func (s *Store) List(ctx context.Context, dir string, visit func(string) error) 
 
 // Copy implements objects.Store.
 func (s *Store) Copy(ctx context.Context, from, to string) error {
-	return s.command(ctx, "copyto", s.at(from), s.at(to), "--ignore-times", "--error-on-no-transfer").run()
+	return s.copyOrUpload(ctx, func(run func(*process) error) error {
+		return run(s.command(ctx, "copyto", s.at(from), s.at(to), "--ignore-times", "--error-on-no-transfer"))
+	})
 }
 
 // CopyAll implements objects.Store.
 func (s *Store) CopyAll(ctx context.Context, from, to string, names []string) error {
-	return ignoreAbsent(s.commandFor(ctx, names, "copy", s.at(from), s.at(to), "--ignore-times").run())
+	return s.transferAll(ctx, "copy", from, to, names)
 }
 
 // Move implements objects.Store.
 func (s *Store) Move(ctx context.Context, from, to string, names []string) error {
-	return ignoreAbsent(s.commandFor(ctx, names, "move", s.at(from), s.at(to), "--ignore-times").run())
+	return s.transferAll(ctx, "move", from, to, names)
+}
+
+func (s *Store) transferAll(ctx context.Context, verb, from, to string, names []string) error {
+	return s.copyOrUpload(ctx, func(run func(*process) error) error {
+		return s.withKeys(ctx, names, func(p *process) error {
+			p.to = to
+			return ignoreAbsent(run(p))
+		}, verb, s.at(from), s.at(to), "--ignore-times")
+	})
+}
+
+// copyOrUpload has the store copy some objects. At its first failure it starts again, and sends their content through
+// this machine. Stores refuse a copy with all kinds of errors, so none is exempt but that for archived objects.
+func (s *Store) copyOrUpload(ctx context.Context, transfer func(run func(*process) error) error) error {
+	err := transfer(func(p *process) error {
+		p.log.onError = func(string) { p.cancel(nil) }
+		return p.run()
+	})
+	if err == nil || ctx.Err() != nil || errors.Is(err, objects.ErrArchived) {
+		return err
+	}
+	return transfer(func(p *process) error {
+		// An object that was piped has no MD5, which a bucket with object lock demands of an upload in one piece.
+		p.Args = append(p.Args, "--disable=copy,move", fmt.Sprintf("--s3-upload-cutoff=%dB", s.cfg.PipeBytes))
+		return p.run()
+	})
 }
 
 // Delete implements objects.Store.
 func (s *Store) Delete(ctx context.Context, keys []string) error {
-	return ignoreAbsent(s.commandFor(ctx, keys, "delete", s.at("")).run())
+	return ignoreAbsent(s.withKeys(ctx, keys, (*process).run, "delete", s.at("")))
 }
 
 // Prune implements objects.Store.
@@ -80,13 +112,8 @@ func (s *Store) Prune(ctx context.Context, dir string) error {
 		var answer struct {
 			Features struct{ CanHaveEmptyDirectories bool }
 		}
-		p := s.command(ctx, "backend", "features", s.at(""))
-		out, err := p.Output()
-		if err == nil {
-			err = json.Unmarshal(out, &answer)
-		}
-		if err != nil {
-			return p.explain(err)
+		if err := s.command(ctx, "backend", "features", s.at("")).decode(&answer); err != nil {
+			return err
 		}
 		s.hasDirectories = &answer.Features.CanHaveEmptyDirectories
 	}

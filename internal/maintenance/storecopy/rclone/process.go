@@ -12,8 +12,11 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -39,24 +42,30 @@ type Config struct {
 	Lock   *os.File // rclone inherits it, and so excludes the next run if only its parent is killed; may be nil
 	Writes bool     // New checks that new objects can be read
 
-	PipeBytes int64 // the size from which an object is piped; 0: 128 MiB
+	PipeBytes int64         // the size from which an object is piped; 0: 128 MiB
+	MaxIdle   time.Duration // how long rclone may make no progress; 0: three times its timeout
+	Hung      func()        // is called, also concurrently, when rclone is ended for that; may be nil
 }
 
 // Store implements objects.Store.
 type Store struct {
 	cfg            Config
 	hasDirectories *bool // nil: not asked yet
+	mayDeadlock    bool  // see withKeys
+	hasDeadlocked  atomic.Bool
 }
 
 // New fails if rclone is missing or too old.
 func New(ctx context.Context, cfg Config) (*Store, error) {
 	cfg.Remote = strings.TrimSuffix(cfg.Remote, "/")
 	cfg.PipeBytes = cmp.Or(cfg.PipeBytes, pipeBytes)
+	cfg.MaxIdle = cmp.Or(cfg.MaxIdle, maxIdle())
 	s := &Store{cfg: cfg}
-	out, err := exec.CommandContext(ctx, "rclone", "version").Output()
+	out, err := s.newProcess(ctx, "version").output()
 	if err != nil {
 		return nil, fmt.Errorf("run 'rclone version': %w; rclone 1.%d or newer must be installed", err, oldestMinor)
 	}
+	s.mayDeadlock = regexp.MustCompile(`^rclone v?1\.6[0-2]\b`).Match(out)
 	if err := checkVersion(string(out)); err != nil || !cfg.Writes {
 		return s, err
 	}
@@ -83,22 +92,23 @@ func (s *Store) at(key string) string { return s.cfg.Remote + "/" + key }
 // process is one call of rclone.
 type process struct {
 	*exec.Cmd
-	log    log
-	remote string
+	cfg      *Config
+	log      log
+	ctx      context.Context // ends with the process
+	cancel   context.CancelCauseFunc
+	watchdog sync.WaitGroup
+	to       string // the directory of the store that it writes
 }
 
-func (s *Store) command(ctx context.Context, args ...string) *process {
-	// With --links, a local destination would get real symlinks, and rclone would write through them.
-	args = append(args, "--retries=1", "--use-json-log", "--no-unicode-normalization", "--links=false",
-		"--progress=false", "--log-file=")
-	if args[0] != "mkdir" { // the key may not be allowed to create buckets
-		args = append(args, "--s3-no-check-bucket")
-	}
-	p := &process{Cmd: exec.CommandContext(ctx, "rclone", args...), remote: s.cfg.Remote}
+func (s *Store) newProcess(ctx context.Context, args ...string) *process {
+	p := &process{cfg: &s.cfg}
+	p.ctx, p.cancel = context.WithCancelCause(ctx)
+	p.Cmd = exec.CommandContext(p.ctx, "rclone", args...)
 	// A killed rclone would leave its temporary names behind. Versions that have none ignore the variable.
 	p.Env = append(os.Environ(), "RCLONE_INPLACE=true")
 	p.Stderr = &p.log
-	p.Cancel = func() error { return p.Process.Signal(syscall.SIGTERM) }
+	p.log = log{badNames: map[string]bool{}, onError: p.limitTimeouts()}
+	p.Cancel = p.terminate
 	p.WaitDelay = stopDelay
 	if s.cfg.Lock != nil {
 		p.ExtraFiles = []*os.File{s.cfg.Lock}
@@ -106,14 +116,72 @@ func (s *Store) command(ctx context.Context, args ...string) *process {
 	return p
 }
 
-// commandFor is command for some keys, which rclone finds without a listing.
-func (s *Store) commandFor(ctx context.Context, keys []string, args ...string) *process {
-	p := s.command(ctx, append(args, "--files-from-raw=-", "--no-traverse")...)
-	p.Stdin = strings.NewReader(strings.Join(keys, "\n") + "\n")
-	return p
+func (s *Store) command(ctx context.Context, args ...string) *process {
+	// With --links, a local destination would get real symlinks, and rclone would write through them. Periodic
+	// statistics would look like progress.
+	args = append(args, "--retries=1", "--use-json-log", "--no-unicode-normalization", "--links=false",
+		"--progress=false", "--log-file=", "--stats=1000h")
+	if args[0] != "mkdir" { // the key may not be allowed to create buckets
+		args = append(args, "--s3-no-check-bucket")
+	}
+	return s.newProcess(ctx, args...)
 }
 
-func (p *process) run() error { return p.explain(p.Run()) }
+// withKeys passes a command for some keys to run. rclone finds them without a listing, which could be long. But before
+// 1.63 it deadlocks once each of its checkers has failed. After that has happened, the command and all later ones list.
+func (s *Store) withKeys(ctx context.Context, keys []string, run func(*process) error, args ...string) error {
+	for {
+		lists := len(keys) > 1 && s.hasDeadlocked.Load()
+		p := s.command(ctx, slices.Concat(args, []string{"--files-from-raw=-", fmt.Sprint("--no-traverse=", !lists)})...)
+		p.Stdin = strings.NewReader(strings.Join(keys, "\n") + "\n")
+		err := run(p)
+		deadlocked := s.mayDeadlock && len(keys) > 1 && errors.Is(err, objects.ErrHung)
+		if lists || !deadlocked {
+			return err
+		}
+		s.hasDeadlocked.Store(true)
+	}
+}
+
+// Start starts the process and its watchdog.
+func (p *process) Start() error {
+	if err := p.Cmd.Start(); err != nil {
+		p.cancel(nil)
+		return err
+	}
+	p.watchdog.Go(p.watch)
+	return nil
+}
+
+// Wait waits for the process, and ends its watchdog.
+func (p *process) Wait() error {
+	defer p.watchdog.Wait()
+	defer p.cancel(nil)
+	return p.Cmd.Wait()
+}
+
+func (p *process) run() error {
+	if err := p.Start(); err != nil {
+		return p.explain(err)
+	}
+	return p.explain(p.Wait())
+}
+
+func (p *process) output() ([]byte, error) {
+	var out bytes.Buffer
+	p.Stdout = &out
+	err := p.run()
+	return out.Bytes(), err
+}
+
+// decode runs a process that prints JSON.
+func (p *process) decode(v any) error {
+	out, err := p.output()
+	if err != nil {
+		return err
+	}
+	return p.explain(json.Unmarshal(out, v))
+}
 
 // read runs the process, and stops it if consume fails.
 func (p *process) read(consume func(io.Reader) error) error {
@@ -125,7 +193,7 @@ func (p *process) read(consume func(io.Reader) error) error {
 		return p.explain(err)
 	}
 	if err := consume(out); err != nil {
-		_ = p.Process.Kill() // it may have ended
+		p.signal(syscall.SIGKILL)
 		_ = p.Wait()
 		return err
 	}
@@ -137,12 +205,19 @@ func (p *process) explain(err error) error {
 		return nil
 	}
 	cause := cmp.Or(p.log.firstError, p.log.plain, p.log.last, "no message")
-	err = fmt.Errorf("rclone %s at %s: %s (%w)", p.Args[1], p.remote, display.Line(cause), err)
+	if errors.Is(context.Cause(p.ctx), objects.ErrHung) {
+		err = objects.ErrHung
+	}
+	err = fmt.Errorf("rclone %s at %s: %s (%w)", p.Args[1], p.cfg.Remote, display.Line(cause), err)
 	p.log.noteCause(cause)
 	for _, c := range p.log.causes {
-		err = fmt.Errorf("%w: %w", err, c)
+		if c == objects.ErrPassing { // its words tell a reader nothing
+			err = combine(err, c)
+		} else {
+			err = fmt.Errorf("%w: %w", err, c)
+		}
 	}
-	return err
+	return combine(err, badNames{p.to, p.log.badNames})
 }
 
 func ignoreAbsent(err error) error {
@@ -160,6 +235,8 @@ type log struct {
 	plain            string // the lines that are not JSON, such as those of a fatal error
 	transfers        int
 	causes           []error // of all errors, each once
+	badNames         map[string]bool
+	onError          func(message string)
 }
 
 func (l *log) noteCause(message string) {
@@ -182,8 +259,8 @@ func (l *log) Write(p []byte) (int, error) {
 
 func (l *log) note(line []byte) {
 	var m struct {
-		Level, Msg string
-		Stats      *struct{ Transfers int }
+		Level, Msg, Object string
+		Stats              *struct{ Transfers int }
 	}
 	switch err := json.Unmarshal(line, &m); {
 	case err != nil:
@@ -195,6 +272,10 @@ func (l *log) note(line []byte) {
 	case m.Level == "error":
 		l.firstError = cmp.Or(l.firstError, m.Msg)
 		l.noteCause(m.Msg)
+		if classify(m.Msg) == objects.ErrBadName {
+			l.badNames[m.Object] = true
+		}
+		l.onError(m.Msg)
 	default:
 		l.last = m.Msg
 	}

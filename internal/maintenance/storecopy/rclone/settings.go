@@ -3,7 +3,6 @@ package rclone
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"regexp"
@@ -43,12 +42,8 @@ const maxWrappers = 8
 
 // configFile returns the options in rclone's file, by remote.
 func (s *Store) configFile(ctx context.Context) (file map[string]map[string]string, _ error) {
-	p := s.command(ctx, "config", "dump")
-	out, err := p.Output()
-	if err == nil {
-		err = json.Unmarshal(out, &file)
-	}
-	return file, p.explain(err)
+	err := s.command(ctx, "config", "dump").decode(&file)
+	return file, err
 }
 
 // cryptBlockBytes is the unit that a crypt remote authenticates.

@@ -26,8 +26,8 @@ const (
 )
 
 // divide passes the indexes of small objects to staged, in groups that fit into an empty temporary directory. It passes
-// the others to piped, several at a time, with flags for rclone. It returns the first error, and goes on after it
-// unless objects are archived.
+// the others to piped, several at a time, with flags for rclone. It returns the errors of all, and goes on after
+// one unless objects are archived.
 func (s *Store) divide(
 	ctx context.Context, n int, size func(int) int64, piped func(int, []string) error, staged func(string, []int) error,
 ) error {
@@ -45,7 +45,7 @@ func (s *Store) divide(
 		groups[len(groups)-1] = append(groups[len(groups)-1], i)
 		bytes += size(i)
 	}
-	var first error
+	var failures []error
 	for _, group := range groups {
 		dir, err := os.MkdirTemp(s.cfg.Temp, "objects-")
 		if err == nil {
@@ -54,9 +54,9 @@ func (s *Store) divide(
 		if errors.Is(err, objects.ErrArchived) {
 			return err
 		}
-		first = cmp.Or(first, err)
+		failures = append(failures, err)
 	}
-	return cmp.Or(first, runPipes(ctx, large, piped))
+	return combine(append(failures, runPipes(ctx, large, piped))...)
 }
 
 func runPipes(ctx context.Context, indexes []int, piped func(int, []string) error) error {
@@ -64,17 +64,19 @@ func runPipes(ctx context.Context, indexes []int, piped func(int, []string) erro
 	var archived atomic.Bool
 	width := min(Transfers(), len(indexes))
 	pipes.SetLimit(width)
-	for _, i := range indexes {
+	failures := make([]error, len(indexes))
+	for n, i := range indexes {
 		if archived.Load() {
 			break
 		}
 		pipes.Go(func() error {
-			err := piped(i, bandwidthShare(width))
-			archived.CompareAndSwap(false, errors.Is(err, objects.ErrArchived))
-			return err
+			failures[n] = piped(i, bandwidthShare(width))
+			archived.CompareAndSwap(false, errors.Is(failures[n], objects.ErrArchived))
+			return nil
 		})
 	}
-	return pipes.Wait()
+	_ = pipes.Wait() // no function fails
+	return combine(failures...)
 }
 
 // Put implements objects.Store.
@@ -91,7 +93,11 @@ func (s *Store) Put(ctx context.Context, all []objects.Upload) error {
 func (s *Store) put(ctx context.Context, all []objects.Upload) error {
 	return s.divide(ctx, len(all), func(i int) int64 { return all[i].Size },
 		func(i int, flags []string) error {
-			return retry(ctx, func() error { return s.putPiped(ctx, all[i], flags) })
+			err := retry(ctx, func() error { return s.putPiped(ctx, all[i], flags) })
+			if errors.Is(err, objects.ErrBadName) {
+				return combine(err, objects.BadName(all[i].Key))
+			}
+			return err
 		},
 		func(dir string, group []int) error { return s.putStaged(ctx, dir, all, group) })
 }
@@ -113,7 +119,7 @@ func (s *Store) putStaged(ctx context.Context, dir string, all []objects.Upload,
 	if len(all) == 1 {
 		overwrite = "--ignore-times" // leaves no second record in a store that allows duplicate names
 	}
-	p := s.command(ctx, "copy", dir, s.at(""), "--no-traverse", overwrite, "--stats=1000h", "--stats-log-level=ERROR")
+	p := s.command(ctx, "copy", dir, s.at(""), "--no-traverse", overwrite, "--stats-log-level=ERROR")
 	if err := p.run(); err != nil {
 		return err
 	}
@@ -179,8 +185,8 @@ func (s *Store) getStaged(
 		keys[i] = all[index].Key
 	}
 	// The callers have stronger checksums. After a failure any file may be incomplete, so none is read.
-	p := s.commandFor(ctx, keys, "copy", s.at(""), dir, "--no-check-dest", "--ignore-checksum", "--metadata=false")
-	err := ignoreAbsent(p.run())
+	err := ignoreAbsent(s.withKeys(ctx, keys, (*process).run,
+		"copy", s.at(""), dir, "--no-check-dest", "--ignore-checksum", "--metadata=false"))
 	if errors.Is(err, errCutShort) && len(group) == 1 { // rclone resumes only a few times
 		return s.getPiped(ctx, keys[0], nil, func(r io.Reader) { read(group[0], r) })
 	}
@@ -227,13 +233,14 @@ func (s *Store) download(ctx context.Context, key string, flags []string, w io.W
 	var offset int64
 	for resume := true; resume; {
 		err = retry(ctx, func() error {
-			p := s.commandFor(ctx, []string{key}, "cat", s.at(""), fmt.Sprint("--offset=", offset))
-			p.Args = append(p.Args, flags...)
 			var n int64
-			err := p.read(func(out io.Reader) (err error) {
-				n, err = io.Copy(w, out)
-				return err
-			})
+			err := s.withKeys(ctx, []string{key}, func(p *process) error {
+				p.Args = append(p.Args, flags...)
+				return p.read(func(out io.Reader) (err error) {
+					n, err = io.Copy(w, out)
+					return err
+				})
+			}, "cat", s.at(""), fmt.Sprint("--offset=", offset))
 			offset += n
 			resume = err != nil && n > 0 && !errors.Is(err, errUnread)
 			if resume {

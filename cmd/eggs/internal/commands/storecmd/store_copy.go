@@ -31,7 +31,10 @@ func storeCopyCommand(o *cli.Options) *cobra.Command {
 		Use: "copy DIR STORE --job NAME", Short: "upload what has changed", Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `copy creates a snapshot of DIR, and uploads its difference from the last one that was copied.
 A file that cannot be read or uploaded keeps its last copy, is listed, and is tried again by the
-next run. Until a run has uploaded everything, the store restores to the former snapshot.`,
+next run. Until a run has uploaded everything, the store restores to the former snapshot.
+
+An rclone that makes no progress for three times RCLONE_TIMEOUT (default 5m) is ended. The
+cluster's status warns after such a run, or after three failed runs in a row.`,
 		Example: "  eggs store copy /data store:backups/data --job data",
 		PreRunE: func(*cobra.Command, []string) error {
 			if !regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$`).MatchString(job.Name) {
@@ -87,20 +90,28 @@ func describeStoreSource(ctx context.Context, c *client.Client, dir string, job 
 	return err
 }
 
-func copyToStore(ctx context.Context, o *cli.Options, job storecopy.Job, remote, stateDir string) error {
+func copyToStore(ctx context.Context, o *cli.Options, job storecopy.Job, remote, stateDir string) (err error) {
 	defer syscall.Umask(syscall.Umask(0o077)) // a store that is a directory gets every user's files
 	lock, err := lockStoreJob(job.Name, stateDir)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
+	failures := &failedRuns{file: filepath.Join(stateDir, failedRunsName)}
+	failures.mark = func(ctx context.Context, failing bool) {
+		if err := job.MarkFailing(ctx, failing); err != nil {
+			o.Say("the cluster's warning about failed runs could not be updated: %s", display.ErrorText(err))
+		}
+	}
+	failures.begin(ctx)
+	defer func() { failures.end(ctx, err) }()
 	plan := filepath.Join(stateDir, "plan")
 	if err := preparePlanDir(plan); err != nil {
 		return fmt.Errorf("prepare the state directory: %w", err)
 	}
 	job.DeletionsFile = filepath.Join(plan, deletionsName)
 	job.Say = func(message string) { o.Say("%s", display.Line(message)) }
-	cfg := rclone.Config{Remote: remote, Temp: plan, Lock: lock, Writes: true}
+	cfg := rclone.Config{Remote: remote, Temp: plan, Lock: lock, Writes: true, Hung: func() { failures.noteHang(ctx) }}
 	return withStore(ctx, o, cfg, func(s storecopy.Options) error {
 		s.BatchFiles = job.BatchFiles
 		job.Options = s

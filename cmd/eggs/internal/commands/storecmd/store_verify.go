@@ -27,7 +27,7 @@ store for --resync. A file that the runs could not copy gives exit code 6.`,
 				}
 				err = printStoreReport(o, "verified", report)
 				if damaged := report.Failures - report.InDoubt; damaged > 0 {
-					advice := "A run with --resync uploads what the source still has"
+					advice := "'eggs-rclone --resync JOB' uploads what the source still has"
 					if report.ListErr != nil {
 						advice += ", once you have deleted them. They could not be marked: " + report.ListErr.Error()
 					}
