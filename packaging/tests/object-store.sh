@@ -260,6 +260,12 @@ run 6 "many/2: not restored" --skip-damaged --restore-local "$work/damaged"
 run 0 ": 2 uploaded" --resync
 run 0 verified --verify
 
+step "one folder or file is restored"
+run 0 restored --path many --restore-local "$work/folder"
+diff -r many "$work/folder"
+run 0 ": 1 path" --path /data/many/2 --restore /one-file
+cmp many/2 "$mnt/one-file/2"
+
 step "loss of everything but the object store"
 eggs -q policy set /data/private files=changeable quota=1GiB
 head -c 130M /dev/urandom >piped

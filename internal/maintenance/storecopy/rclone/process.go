@@ -132,7 +132,8 @@ func (s *Store) command(ctx context.Context, args ...string) *process {
 func (s *Store) withKeys(ctx context.Context, keys []string, run func(*process) error, args ...string) error {
 	for {
 		lists := len(keys) > 1 && s.hasDeadlocked.Load()
-		p := s.command(ctx, slices.Concat(args, []string{"--files-from-raw=-", fmt.Sprint("--no-traverse=", !lists)})...)
+		p := s.command(ctx, args...)
+		p.Args = append(p.Args, "--files-from-raw=-", fmt.Sprint("--no-traverse=", !lists))
 		p.Stdin = strings.NewReader(strings.Join(keys, "\n") + "\n")
 		err := run(p)
 		deadlocked := s.mayDeadlock && len(keys) > 1 && errors.Is(err, objects.ErrHung)
