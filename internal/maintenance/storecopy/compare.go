@@ -18,18 +18,20 @@ func (u *uploader) skipEqual(ctx context.Context, files []*file) error {
 		return nil
 	}
 	for _, f := range files {
-		// A file in other/ is uploaded again, since the store may take its name by now.
-		misplaced := f.old.HasObject() && f.old.Place == manifest.Other && f.FitsTree()
-		if misplaced {
-			continue
-		}
 		if f.old.HasObject() && f.old.Type() == f.Type() {
 			f.Place, f.Run = f.old.Place, f.old.Run
 		} else if f.FitsTree() {
 			f.Place = manifest.Tree
 		}
 	}
-	return u.compare(ctx, selected(files, (*file).HasObject), func(f *file) string { return f.Keys()[0] })
+	err := u.compare(ctx, selected(files, (*file).HasObject), func(f *file) string { return f.Keys()[0] })
+	for _, f := range files {
+		if !f.wanted && f.Place == manifest.Other && f.FitsTree() { // the store may take its name by now
+			f.inOther = f.Content
+			f.wanted = true
+		}
+	}
+	return err
 }
 
 // listOthers returns the keys in other/, or anyKey if they are too many.

@@ -98,8 +98,10 @@ func TestResyncPutsFilesBack(t *testing.T) {
 				return nil
 			}
 			s.copy()
+			s.job.Resync = true
+			s.expect("uploads of refused names", s.copy(), "next/moved", "next/uploaded")
 			s.store.Objects["tree/moved"] = []byte("oldmoved")
-			s.store.Fault, s.job.Resync = nil, true
+			s.store.Fault = nil
 			s.expect("uploads", s.copy(), "next/moved", "next/uploaded")
 			got := []string{string(s.store.Objects["tree/moved"]), string(s.store.Objects["tree/uploaded"])}
 			s.expect("tree/", got, "newmoved", "newuploaded")

@@ -17,10 +17,11 @@ import (
 
 // file is a path on its way into the new manifest.
 type file struct {
-	*manifest.Entry                 // an outline until describe. It is old if nothing has changed
-	old             *manifest.Entry // nil: the base lacks the path
-	occupied        bool            // its key in tree/ may be in use, or below one that is
-	wanted          bool            // its content has yet to get into the store
+	*manifest.Entry                  // an outline until describe. It is old if nothing has changed
+	old             *manifest.Entry  // nil: the base lacks the path
+	occupied        bool             // its key in tree/ may be in use, or below one that is
+	wanted          bool             // its content has yet to get into the store
+	inOther         manifest.Content // an equal object that a resync has found there, if it has a Place
 	md5             string
 	readErr, putErr error
 }
@@ -222,8 +223,12 @@ func (u *uploader) putByHash(ctx context.Context, files []*file) error {
 	})
 	for _, f := range files {
 		f.Place, f.Run = manifest.Other, u.pending.Run
+		if f.inOther.Place != "" {
+			f.Content = f.inOther
+			f.wanted = false
+		}
 	}
-	err := u.put(ctx, files)
+	err := u.put(ctx, selected(files, func(f *file) bool { return f.wanted }))
 	for f, cause := range inDoubt {
 		f.Problem = uploadProblem(cause)
 	}
