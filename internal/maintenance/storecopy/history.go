@@ -28,14 +28,19 @@ func (r *run) makeSnapshot(ctx context.Context) (client.NamedSnapshot, error) {
 	}
 }
 
-// listSnapshots finds the job's snapshots: those of its directory, and of removed ones that had the same path.
+// listSnapshots finds the snapshots of the job's runs.
 func (r *run) listSnapshots(ctx context.Context) ([]client.NamedSnapshot, error) {
+	own := regexp.MustCompile(`^rclone-` + regexp.QuoteMeta(r.Name) + `-\d{8}T\d{6}\.\d{9}Z$`)
+	return r.findSnapshots(ctx, own.MatchString)
+}
+
+// findSnapshots searches by name among the snapshots of the job's directory, and of removed ones that had its path.
+func (r *Job) findSnapshots(ctx context.Context, matches func(name string) bool) ([]client.NamedSnapshot, error) {
 	all, err := r.Cluster.NamedSnapshots(ctx)
-	if err != nil {
+	all = selected(all, func(s client.NamedSnapshot) bool { return matches(s.Name) })
+	if err != nil || len(all) == 0 {
 		return nil, err
 	}
-	own := regexp.MustCompile(`^rclone-` + regexp.QuoteMeta(r.Name) + `-\d{8}T\d{6}\.\d{9}Z$`)
-	all = slices.DeleteFunc(all, func(s client.NamedSnapshot) bool { return !own.MatchString(s.Name) })
 	var ids []eggs.InodeID
 	for _, s := range all {
 		ids = append(ids, s.Root)

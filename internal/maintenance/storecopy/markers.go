@@ -2,7 +2,6 @@ package storecopy
 
 import (
 	"context"
-	"slices"
 
 	"eggsfs/client"
 	"eggsfs/internal/client/health"
@@ -31,10 +30,12 @@ func (r *Job) MarkFailing(ctx context.Context, failing bool) error {
 
 // setMarker creates or removes a marker. It replaces one that is still wanted, so that it retains no old files.
 func (r *Job) setMarker(ctx context.Context, prefix string, wanted bool) error {
-	all, err := r.Cluster.NamedSnapshots(ctx, r.Root)
 	name := prefix + r.Name
-	if i := slices.IndexFunc(all, func(s client.NamedSnapshot) bool { return s.Name == name }); i >= 0 {
-		err = r.Cluster.RemoveRoutineSnapshot(ctx, all[i])
+	all, err := r.findSnapshots(ctx, func(found string) bool { return found == name })
+	for _, s := range all {
+		if err == nil {
+			err = r.Cluster.RemoveRoutineSnapshot(ctx, s)
+		}
 	}
 	if err == nil && wanted {
 		_, err = r.Cluster.MakeSnapshot(ctx, r.Root, name, client.SnapshotOptions{ExpireAfter: markerLife})

@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/storecopy/manifest"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
 
@@ -61,6 +63,18 @@ func TestFailedVerificationIsMarked(t *testing.T) {
 		s.expectMarkers()
 		failVerification(s.store.Keys(manifest.Dir)[0])
 		s.job.Resync = true
+		s.expectMarkers()
+	})
+}
+
+// A run had failed while an empty directory stood in for the source. Its warning outlived that directory.
+func TestMarkerOfARemovedSourceEnds(t *testing.T) {
+	onSite(t, func(s *site) {
+		name := s.job.Source[1:]
+		require.NoError(s, s.job.MarkFailing(s.Context(), true))
+		require.NoError(s, s.c.Rmdir(s.Context(), eggs.Root, name))
+		s.job.Root = memcluster.Mkdir(s, s.c, eggs.Root, name)
+		require.NoError(s, s.job.MarkFailing(s.Context(), false))
 		s.expectMarkers()
 	})
 }
