@@ -24,7 +24,28 @@ func (u *uploader) skipEqual(ctx context.Context, files []*file) error {
 			f.Place = manifest.Tree
 		}
 	}
-	return u.compare(ctx, selected(files, (*file).HasObject), func(f *file) string { return f.Keys()[0] })
+	err := u.compare(ctx, selected(files, (*file).HasObject), func(f *file) string { return f.Keys()[0] })
+	for _, f := range files {
+		if !f.wanted && f.Place == manifest.Other && f.FitsTree() { // the store may take its name by now
+			f.inOther = f.Content
+			f.wanted = true
+		}
+	}
+	return err
+}
+
+// listOthers returns the keys in other/, or anyKey if they are too many.
+func (u *uploader) listOthers(ctx context.Context) (rejections, error) {
+	keys := rejections{}
+	return keys, u.Store.List(ctx, manifest.Other.Dir(), func(key string) error {
+		keys.add(key)
+		return nil
+	})
+}
+
+// mayBeUnmoved reports whether an entry's object may have gone from next/ to other/. tree/ then has an earlier version.
+func (u *uploader) mayBeUnmoved(e *manifest.Entry) bool {
+	return e.Place == manifest.Next && (u.others[anyKey] || u.others[e.KeyIn(manifest.Other)])
 }
 
 // compare clears wanted for each file whose content is at its key. It downloads only the objects for which neither the
@@ -69,7 +90,7 @@ func (u *uploader) compare(ctx context.Context, files []*file, key func(*file) s
 		case sum != "":
 			f.wanted = sum != f.md5
 			continue
-		case f.old.HasObject() && key(f) == f.old.Keys()[0]:
+		case f.old.HasObject() && key(f) == f.old.Keys()[0] && !u.mayBeUnmoved(f.old):
 			f.wanted = f.SHA256 != f.old.SHA256
 			continue
 		}

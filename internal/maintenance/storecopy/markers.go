@@ -2,7 +2,6 @@ package storecopy
 
 import (
 	"context"
-	"slices"
 
 	"eggsfs/client"
 	"eggsfs/internal/client/health"
@@ -24,12 +23,19 @@ func (r *run) updateMarkers(ctx context.Context) error {
 	return r.setMarker(ctx, health.MarkerCopyDamaged, len(rejected) > 0)
 }
 
+// MarkFailing begins or ends the status's warning that the job's runs fail or hang.
+func (r *Job) MarkFailing(ctx context.Context, failing bool) error {
+	return r.setMarker(ctx, health.MarkerCopyFailing, failing)
+}
+
 // setMarker creates or removes a marker. It replaces one that is still wanted, so that it retains no old files.
-func (r *run) setMarker(ctx context.Context, prefix string, wanted bool) error {
-	all, err := r.Cluster.NamedSnapshots(ctx, r.Root)
+func (r *Job) setMarker(ctx context.Context, prefix string, wanted bool) error {
 	name := prefix + r.Name
-	if i := slices.IndexFunc(all, func(s client.NamedSnapshot) bool { return s.Name == name }); i >= 0 {
-		err = r.Cluster.RemoveRoutineSnapshot(ctx, all[i])
+	all, err := r.findSnapshots(ctx, func(found string) bool { return found == name })
+	for _, s := range all {
+		if err == nil {
+			err = r.Cluster.RemoveRoutineSnapshot(ctx, s)
+		}
 	}
 	if err == nil && wanted {
 		_, err = r.Cluster.MakeSnapshot(ctx, r.Root, name, client.SnapshotOptions{ExpireAfter: markerLife})
