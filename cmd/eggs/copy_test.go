@@ -91,11 +91,11 @@ func TestCopyFlags(t *testing.T) {
 		code int
 		says string
 	}{
-		{"put --preserve --verify f /", cli.ExitOK, ""},
-		{"cp --preserve --verify /f /g", cli.ExitOK, ""},
-		{"get --preserve --verify /g g", cli.ExitOK, ""},
-		{"put --verify f /plain", cli.ExitOK, ""},
-		{"put --preserve --verify linked other pipe /", cli.ExitOK, ""},
+		{"put --preserve --verify f /", cli.ExitOK, "--verify has passed"},
+		{"cp --preserve --verify /f /g", cli.ExitOK, "--verify has passed"},
+		{"get --preserve --verify /g g", cli.ExitOK, "--verify has passed"},
+		{"put --verify f /plain", cli.ExitOK, "--verify has passed"},
+		{"put --preserve --verify linked other pipe /", cli.ExitOK, "--verify has passed"},
 		{"put --preserve linked /l", cli.ExitPartly, "eggs: /l: not preserved: link count (the source has 2 names"},
 		{"put --preserve --exclusive f /", cli.ExitFailure, "eggs: /f: exists already"},
 		{"put --preserve d /", cli.ExitFailure, "give -r to copy it"},

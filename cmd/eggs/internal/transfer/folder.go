@@ -10,7 +10,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -176,7 +175,7 @@ func (f *Folder) copyDir(ctx context.Context, like attrs, o FolderCopy, present 
 	writable := like
 	writable.mode |= 0o700
 	lost, err := preserve(ctx, dir.n, &writable)
-	c.Lacks, dir.like = strings.Join(lost, "; "), &like
+	c.Lacks, dir.like = lost.String(), &like
 	return dir, err
 }
 
@@ -225,7 +224,7 @@ func (f *Folder) copyFile(ctx context.Context, from *localNode, o FolderCopy, re
 	if err == nil {
 		d.temp = ""
 	}
-	return strings.Join(lost, "; "), err
+	return lost.String(), err
 }
 
 // reopen closes a draft, which publishes its content, and opens it for setting attributes.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"sync"
 
 	"eggsfs/eggs"
@@ -73,19 +71,22 @@ func (t *linkTable) claim(have, source *attrs) bool {
 	return true
 }
 
-// split returns an error for each file of which names were not reached, and empties the table.
-func (t *linkTable) split() (errs []error) {
+// split yields the loss of each file of which names were not reached, and empties the table.
+func (t *linkTable) split(yield func(path string, lost losses) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, g := range t.groups {
-		var lost losses
-		lost.add("link count", fmt.Errorf("the source has %d names, %d of them outside of the copy",
-			g.names, g.names-g.seen))
-		errs = append(errs, lost.errorAt(g.path))
-	}
+	groups := t.groups
 	t.groups, t.kept = nil, nil
-	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
-	return errs
+	for _, g := range groups {
+		lost := lostAttr{
+			cause: "link count (the source has names outside of the copy)",
+			text: fmt.Sprintf("link count (the source has %d names, %d of them outside of the copy)",
+				g.names, g.names-g.seen),
+		}
+		if !yield(g.path, losses{lost}) {
+			return
+		}
+	}
 }
 
 // linked copies the first name of a file with several names, and links the others to it. A name that cannot be linked
@@ -120,7 +121,7 @@ func (t *copier) linked(ctx context.Context, from node, name string, to target) 
 		return err
 	}
 	var lost losses
-	lost.add("hard link to "+quote(g.path), err)
+	lost.addValue("hard link", "to "+quote(g.path), err)
 	separate := *want
 	separate.id, separate.links = fileID{}, 1
 	if _, err = t.single(ctx, from, &separate, name, to); err == nil {

@@ -28,6 +28,18 @@ func quote(s string) string { return display.Quote(s) }
 // local file belong to its machine, like security labels.
 func isPortable(name string) bool { return strings.HasPrefix(name, "user.") || acl.IsName(name) }
 
+// lustreXattrs are those in which Lustre keeps a file's layout and identity, besides its namespace "lustre.".
+var lustreXattrs = []string{
+	"trusted.lov", "trusted.lma", "trusted.lmv", "trusted.dmv", "trusted.link", "trusted.fid", "trusted.som",
+	"trusted.hsm", "trusted.version", "trusted.dataver", "trusted.projid", "trusted.lfsck_namespace",
+}
+
+// isSkipped reports whether an extended attribute is one that the source's system gives to every file, and that means
+// nothing elsewhere. It is counted, and neither copied nor compared.
+func isSkipped(name string) bool {
+	return name == "security.selinux" || strings.HasPrefix(name, "lustre.") || slices.Contains(lustreXattrs, name)
+}
+
 var errNamespace = refusal{errors.New("EggsFS supports only user.* attributes and ACLs")}
 
 // xattrName names an extended attribute in a message.
@@ -43,24 +55,6 @@ func xattrName(name string) string {
 
 // isPrivileged reports whether a file runs with other rights than those of its caller.
 func isPrivileged(a *attrs) bool { return a.mode&(syscall.S_ISUID|syscall.S_ISGID) != 0 }
-
-// losses lists what a copy of one file lacks, and why.
-type losses []string
-
-func (l *losses) add(what string, why error) { *l = append(*l, fmt.Sprintf("%s (%v)", what, why)) }
-
-// note adds a refusal to the list. It returns other errors.
-func (l *losses) note(what string, err error) error {
-	if _, refused := errors.AsType[refusal](err); !refused {
-		return err
-	}
-	l.add(what, err)
-	return nil
-}
-
-func (l losses) errorAt(path string) error {
-	return fmt.Errorf("%s: not preserved: %s", quote(path), strings.Join(l, "; "))
-}
 
 // setPlain sets what a copy without Options.Preserve keeps.
 func setPlain(ctx context.Context, n inode, want *attrs) error {
@@ -117,11 +111,11 @@ func (p *preserver) setOwner(ctx context.Context) error {
 		return refused
 	}
 	if have.uid != want.uid {
-		p.lost.add(fmt.Sprint("owner ", want.uid), refused)
+		p.lost.addValue("owner", fmt.Sprint(want.uid), refused)
 		p.mode &^= syscall.S_ISUID
 	}
 	if have.gid != want.gid && (have.uid == want.uid || p.n.chown(ctx, have.uid, want.gid) != nil) {
-		p.lost.add(fmt.Sprint("group ", want.gid), refused)
+		p.lost.addValue("group", fmt.Sprint(want.gid), refused)
 		p.mode, p.groupLost = withoutGroup(WithoutACL(p.mode, want.xattrs[accessACL])), true
 	}
 	return nil
@@ -170,21 +164,23 @@ func (p *preserver) setXattrs(ctx context.Context) error {
 func (p *preserver) setModeAndTimes(ctx context.Context) error {
 	want := p.want
 	if p.mode != want.mode && !want.isSymlink() {
-		why := fmt.Errorf("reduced to %04o, so that nobody gains access", p.mode)
-		p.lost.add(fmt.Sprintf("mode %04o", want.mode), why)
+		p.lost = append(p.lost, lostAttr{
+			cause: "mode (reduced, so that nobody gains access)",
+			text:  fmt.Sprintf("mode %04o (reduced to %04o, so that nobody gains access)", want.mode, p.mode),
+		})
 	}
 	if err := p.n.setModeAndTimes(ctx, p.mode, want.atime, want.mtime); err != nil {
 		return p.lost.note("mode and times", err)
 	}
 	got := p.n.attrs() // file systems clamp times and clear the set-group-id bit without an error
 	if got.mode != p.mode && !want.isSymlink() {
-		p.lost.add(fmt.Sprintf("mode %04o", p.mode), fmt.Errorf("stored as %04o", got.mode))
+		p.lost.addAltered("mode", fmt.Sprintf("%04o", p.mode), fmt.Sprintf("%04o", got.mode))
 	}
 	if !got.mtime.Equal(want.mtime) {
-		p.lost.add("modification time "+timeText(want.mtime), fmt.Errorf("stored as %s", timeText(got.mtime)))
+		p.lost.addAltered("modification time", timeText(want.mtime), timeText(got.mtime))
 	}
 	if !got.atime.Equal(want.atime) {
-		p.lost.add("access time "+timeText(want.atime), fmt.Errorf("stored as %s", timeText(got.atime)))
+		p.lost.addAltered("access time", timeText(want.atime), timeText(got.atime))
 	}
 	return nil
 }
@@ -192,7 +188,7 @@ func (p *preserver) setModeAndTimes(ctx context.Context) error {
 func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 // changedXattrs returns the sorted names of the extended attributes in which a copy differs from its source. A copy may
-// have more of those that are not portable.
+// have more of those that are not portable, and lack those that are skipped.
 func changedXattrs(have, want map[string][]byte) (names []string) {
 	for name, value := range want {
 		if old, there := have[name]; !there || !bytes.Equal(old, value) {
@@ -204,6 +200,7 @@ func changedXattrs(have, want map[string][]byte) (names []string) {
 			names = append(names, name)
 		}
 	}
+	names = slices.DeleteFunc(names, isSkipped)
 	slices.Sort(names)
 	return names
 }

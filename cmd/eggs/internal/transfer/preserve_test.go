@@ -106,7 +106,7 @@ func TestPreserveUpdates(t *testing.T) {
 	}
 }
 
-// TestPreserveReportsLosses: what the cluster cannot store is an error for each path, and the rest is copied.
+// TestPreserveReportsLosses: what the cluster cannot store is an error, and the rest is copied.
 func TestPreserveReportsLosses(t *testing.T) {
 	s := newScene(t)
 	s.must(file("src/late", "a", 0o644), setTimes("src/late", 1, 1e10), file("src/linked", "b", 0o644),
@@ -178,9 +178,11 @@ func TestPreserveWithoutPrivileges(t *testing.T) {
 		s.must(syscall.Seteuid(user))
 		err := s.copy("get", "/src/.", "out", false)
 		s.must(syscall.Seteuid(0))
-		s.wantErrors(err, "mknod out/device: operation not permitted", "out/foreign: not preserved: "+
-			"owner 5 (operation not permitted); group 5 (operation not permitted); ACL (it would apply to another "+
-			"group); mode 6771 (reduced to 0711, so that nobody gains access)")
+		s.wantErrors(err, "mknod out/device: operation not permitted",
+			"out/foreign: not preserved: owner 5 (operation not permitted)",
+			"out/foreign: not preserved: group 5 (operation not permitted)",
+			"out/foreign: not preserved: ACL (it would apply to another group)",
+			"out/foreign: not preserved: mode 6771 (reduced to 0711, so that nobody gains access)")
 		s.wantTree("out/ro", s.snapshot("src/ro"))
 	}
 }

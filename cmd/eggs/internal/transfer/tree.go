@@ -33,6 +33,10 @@ type Reporter struct {
 	// Surplus gets the names that only the destination has. With Options.Delete these are all that are removed, or
 	// would be. Otherwise they are the topmost ones that the verification finds.
 	Surplus func(path string)
+	// Skipped gets each extended attribute that Options.Preserve leaves out: SELinux's label, and Lustre's own.
+	Skipped func(name string)
+	// Verified gets the result of a verification that has run to its end.
+	Verified func(Verification)
 }
 
 // Failures collects the results of the files and directories of a copy, and decides when to give up.

@@ -43,9 +43,10 @@ func (noProgress) Skip(int64)      {}
 // runCopy returns all errors of a copy.
 func runCopy(t *testing.T, run func(context.Context, Reporter) []error) error {
 	var r results
-	missing := run(t.Context(), Reporter{Failures: &r, Progress: noProgress{}, LeftOut: func(p string) {
-		t.Errorf("%s is left out", p)
-	}})
+	missing := run(t.Context(), Reporter{
+		Failures: &r, Progress: noProgress{}, LeftOut: func(p string) { t.Errorf("%s is left out", p) },
+		Skipped: func(string) {}, Verified: func(Verification) {},
+	})
 	return errors.Join(append(missing, r.err)...)
 }
 

@@ -7,17 +7,44 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 )
+
+// Verification says what was compared.
+type Verification struct {
+	Files, Directories int64 // Files has each name that is no directory
+	Bytes              int64 // of content, once for all hard links of a file
+	Skipped            int64 // extended attributes that were not compared: see Reporter.Skipped
+	Passed             bool  // nothing differs, and everything could be read
+}
+
+// comparison counts a verification while it runs. It passes on the results that it is given.
+type comparison struct {
+	Failures
+	files, directories, bytes, skipped atomic.Int64
+	failed                             atomic.Bool
+}
+
+func (c *comparison) Add(ctx context.Context, err error) {
+	if err != nil {
+		c.failed.Store(true)
+	}
+	c.Failures.Add(ctx, err)
+}
 
 // verify reads the sources and their copies again, and reports each file that differs. Names that only the destination
 // has are failures only with Options.Delete.
 func (t *copier) verify(ctx context.Context, plans []plan) {
 	t.files.SetLimit(copyFiles) // each holds two buffers
 	s := &cluster{tree: t.VerifyWith, verifies: true}
+	c := &t.compared
+	c.Failures = t.Failures
+	t.Failures = c
 	var jobs []job
 	for _, p := range plans {
 		j := p(s)
@@ -26,6 +53,13 @@ func (t *copier) verify(ctx context.Context, plans []plan) {
 	}
 	t.reportSurplus(ctx, jobs)
 	t.wait()
+	t.reportLosses(ctx)
+	if !t.Failures.Ended(ctx) {
+		t.Verified(Verification{
+			Files: c.files.Load(), Directories: c.directories.Load(), Bytes: c.bytes.Load(), Skipped: c.skipped.Load(),
+			Passed: !c.failed.Load(),
+		})
+	}
 }
 
 func (t *copier) verifyEntry(ctx context.Context, e entry, name string, to target) {
@@ -82,8 +116,9 @@ func (t *copier) verifyDir(ctx context.Context, e entry, name string, to target,
 		return err
 	}
 	d.hold(dir)
-	if t.Preserve {
-		t.Failures.Add(ctx, errDiffers(dir.attrs().path, from.attrs(), attrDifferences(dir.attrs(), from.attrs())))
+	t.compared.directories.Add(1)
+	if have, want := dir.attrs(), from.attrs(); t.Preserve {
+		t.Failures.Add(ctx, errDiffers(have.path, want, t.compareAttrs(ctx, have, want)))
 	}
 	return t.eachEntry(ctx, from, func(e entry) { t.verifyEntry(ctx, e, e.name, target{dir: dir, d: d}) })
 }
@@ -108,6 +143,7 @@ func (t *copier) verifyFile(ctx context.Context, e entry, name string, to target
 		return err
 	}
 	defer n.close()
+	t.compared.files.Add(1)
 	have := n.attrs()
 	var differences []string
 	switch g.copy {
@@ -122,7 +158,7 @@ func (t *copier) verifyFile(ctx context.Context, e entry, name string, to target
 		if have.links != want.links {
 			differences = append(differences, fmt.Sprintf("link count is %d, not %d", have.links, want.links))
 		}
-		differences = append(differences, attrDifferences(have, want)...)
+		differences = append(differences, t.compareAttrs(ctx, have, want)...)
 	}
 	difference, err := t.contentDifference(ctx, n, from)
 	if difference != "" {
@@ -132,6 +168,25 @@ func (t *copier) verifyFile(ctx context.Context, e entry, name string, to target
 		t.Failures.Add(ctx, err)
 	}
 	return errDiffers(have.path, want, differences)
+}
+
+// compareAttrs is attrDifferences without the extended attributes that no copy can have. These are losses, which are
+// reported once for each cause.
+func (t *copier) compareAttrs(ctx context.Context, have, want *attrs) []string {
+	var lost losses
+	portable := *want
+	portable.xattrs = maps.Clone(want.xattrs)
+	for name := range want.xattrs {
+		if isSkipped(name) {
+			t.compared.skipped.Add(1)
+		} else if _, there := have.xattrs[name]; !there && !isPortable(name) {
+			t.compared.failed.Store(true)
+			lost.add(xattrName(name), errNamespace)
+			delete(portable.xattrs, name)
+		}
+	}
+	t.report(ctx, have.path, lost)
+	return attrDifferences(have, &portable)
 }
 
 // attrDifferences describes in which attributes a copy differs from its source. Reading changes the access time, so
@@ -190,6 +245,9 @@ func (t *copier) contentDifference(ctx context.Context, n, from node) (string, e
 	a = withRemedy(a, "remove this file, and copy it again")
 	b = withRemedy(b, "restore this file from another copy")
 	at, err := t.firstDifference(ctx, a, b, from.attrs().size)
+	if err == nil {
+		t.compared.bytes.Add(from.attrs().size)
+	}
 	if at < 0 {
 		return "", err
 	}

@@ -19,10 +19,12 @@ import (
 // copyHelp describes the flags of copyFlags.
 const copyHelp = `--preserve also keeps owners, set-id bits, access times, extended attributes, ACLs, hard links,
 holes and special files. With DIR/. the destination gets the attributes of DIR. What cannot be
-kept is reported as an error, and the rest is still copied.
+kept is an error, and the rest is still copied. At the end each cause is printed once, with a
+count and its first paths. security.selinux and Lustre's own attributes are only counted.
 
 --verify then reads both sides again, including skipped files, and reports each difference in
-content or, with --preserve, in attributes. It warns of names that only the destination has.
+content or, with --preserve, in attributes. It warns of names that only the destination has,
+and ends by saying what it has compared.
 
 --delete removes those names before the copy. It needs -r and one source directory, and refuses
 an empty one. It removes nothing below a source directory that it cannot read, and no volume or
@@ -189,14 +191,21 @@ func runCopy(
 		}
 	}
 	var excluded atomic.Int64
+	var skipped skippedXattrs
+	var verified *transfer.Verification
 	missing := run(ctx, transfer.Reporter{
 		Failures: failed, Progress: shown, Surplus: surplus.add, LeftOut: leftOut, Excluded: func() { excluded.Add(1) },
+		Skipped: skipped.add, Verified: func(v transfer.Verification) { verified = &v },
 	})
 	shown.Stop()
 	if len(f.exclude) > 0 {
 		o.Say("--exclude has left out %s", display.Count(excluded.Load(), "name"))
 	}
+	skipped.summarize(o)
 	surplus.summarize(o)
+	if verified != nil {
+		o.Say("%s", verificationText(*verified, f.preserve))
+	}
 	early = failed.Ended(ctx) // before end, which cancels ctx
 	return early, failed.End(ctx, sources, missing)
 }

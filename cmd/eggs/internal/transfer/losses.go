@@ -1,0 +1,153 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/dustin/go-humanize"
+
+	"eggsfs/internal/display"
+)
+
+const (
+	// pathsPerCause is how many of the files that have lost an attribute for one cause are named.
+	pathsPerCause = 5
+	// maxCauses bounds the memory, since each file may have attributes with other names. A loss with a further cause is
+	// reported at once, for its file alone.
+	maxCauses = 1000
+)
+
+// lostAttr is an attribute that a copy of one file lacks.
+type lostAttr struct {
+	cause string // the attribute and why it is lost, in words that fit all files
+	text  string // the same with this file's values
+}
+
+func (l lostAttr) errorAt(path string) error {
+	return fmt.Errorf("%s: not preserved: %s", quote(path), l.text)
+}
+
+// losses lists what a copy of one file lacks, and why.
+type losses []lostAttr
+
+func (l losses) String() string {
+	var texts []string
+	for _, x := range l {
+		texts = append(texts, x.text)
+	}
+	return strings.Join(texts, "; ")
+}
+
+func (l *losses) add(what string, why error) {
+	text := fmt.Sprintf("%s (%v)", what, why)
+	*l = append(*l, lostAttr{cause: text, text: text})
+}
+
+// addValue is add for an attribute whose value is worth naming.
+func (l *losses) addValue(what, value string, why error) {
+	*l = append(*l, lostAttr{
+		cause: fmt.Sprintf("%s (%v)", what, why),
+		text:  fmt.Sprintf("%s %s (%v)", what, value, why),
+	})
+}
+
+// addAltered adds an attribute that was set to want without an error, and reads as got.
+func (l *losses) addAltered(what, want, got string) {
+	*l = append(*l, lostAttr{
+		cause: what + " (the destination stores another value)",
+		text:  fmt.Sprintf("%s %s (stored as %s)", what, want, got),
+	})
+}
+
+// note adds a refusal to the list. It returns other errors.
+func (l *losses) note(what string, err error) error {
+	if _, refused := errors.AsType[refusal](err); !refused {
+		return err
+	}
+	l.add(what, err)
+	return nil
+}
+
+// lossTable has the losses of a whole copy by cause, so that one which all files have hides no other error.
+type lossTable struct {
+	mu      sync.Mutex
+	byCause map[string]*lossGroup
+}
+
+type lossGroup struct {
+	first    lostAttr
+	count    int64
+	paths    []string // the first in byte order, so that a repeated copy names the same
+	reported bool
+}
+
+// add counts a file's loss. It returns false if the table is full.
+func (t *lossTable) add(path string, l lostAttr) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	g := t.byCause[l.cause]
+	if g == nil {
+		if len(t.byCause) == maxCauses {
+			return false
+		}
+		if t.byCause == nil {
+			t.byCause = map[string]*lossGroup{}
+		}
+		g = &lossGroup{first: l}
+		t.byCause[l.cause] = g
+	}
+	g.count++
+	i, _ := slices.BinarySearch(g.paths, path)
+	g.paths = slices.Insert(g.paths, i, path)
+	g.paths = g.paths[:min(len(g.paths), pathsPerCause)]
+	return true
+}
+
+// unreported returns an error for each cause that no earlier call has returned.
+func (t *lossTable) unreported() (errs []error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, cause := range slices.Sorted(maps.Keys(t.byCause)) {
+		if g := t.byCause[cause]; !g.reported {
+			g.reported = true
+			errs = append(errs, g.summary())
+		}
+	}
+	return errs
+}
+
+func (g *lossGroup) summary() error {
+	if g.count == 1 {
+		return g.first.errorAt(g.paths[0])
+	}
+	var named []string
+	for _, p := range g.paths {
+		named = append(named, quote(p))
+	}
+	list := strings.Join(named, ", ")
+	if more := g.count - int64(len(named)); more > 0 {
+		list += " and " + humanize.Comma(more) + " more"
+	}
+	return fmt.Errorf("%s: not preserved: %s: %s", display.Count(g.count, "file"), g.first.cause, list)
+}
+
+// report records the losses of a file for reportLosses. The file itself counts as copied.
+func (t *copier) report(ctx context.Context, path string, lost losses) {
+	for _, l := range lost {
+		if !t.losses.add(path, l) {
+			t.Failures.Add(ctx, l.errorAt(path))
+		}
+	}
+}
+
+// reportLosses adds the recorded losses to the failures, also if the copy was interrupted.
+func (t *copier) reportLosses(ctx context.Context) {
+	for _, err := range t.losses.unreported() {
+		t.Failures.Add(context.WithoutCancel(ctx), err)
+	}
+}
