@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sort"
+	"strings"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/cmd/eggs/internal/inspect"
+	"eggsfs/internal/display"
 	"eggsfs/internal/mount/mountctl"
 )
 
@@ -20,6 +22,49 @@ type duLine struct {
 	cli.PathField
 	inspect.UsageLine
 	Deleted int64 `json:"deleted_bytes"` // also replaced and unfinished
+
+	Limits *duLimits `json:"limits,omitempty"` // with --quotas, of a directory that has any
+}
+
+// duLimits are a directory's own limits, of which 0 is none. The line has the usage of all but MaxStored.
+type duLimits struct {
+	MaxBytes   uint64 `json:"max_bytes"`
+	MaxFiles   uint64 `json:"max_files"` // including directories
+	MaxStored  uint64 `json:"max_stored_bytes"`
+	Stored     uint64 `json:"stored_bytes"`
+	MaxHistory uint64 `json:"max_history_bytes"`
+}
+
+// limitsOf returns nil for a directory without limits.
+func limitsOf(a *client.Attr) *duLimits {
+	p := a.Policies
+	l := duLimits{
+		MaxBytes: p.GetQuota().GetMaxBytes(), MaxFiles: p.GetQuota().GetMaxFiles(),
+		MaxStored: p.GetStored().GetMaxBytes(), MaxHistory: p.GetHistory().GetMaxBytes(),
+	}
+	if l == (duLimits{}) {
+		return nil
+	}
+	l.Stored = uint64(a.Stored)
+	return &l
+}
+
+// limitsText lists a line's limits in the words of 'eggs policy set', each with its use.
+func (l *duLine) limitsText() string {
+	if l.Limits == nil {
+		return "-"
+	}
+	var parts []string
+	add := func(name string, format func(used, limit uint64) string, used, limit uint64) {
+		if limit != 0 {
+			parts = append(parts, name+" "+format(used, limit))
+		}
+	}
+	add("quota", display.BytesOfLimit, uint64(l.Bytes), l.Limits.MaxBytes)
+	add("files", display.CountOfLimit, uint64(l.Files+l.Directories), l.Limits.MaxFiles)
+	add("stored", display.BytesOfLimit, l.Limits.Stored, l.Limits.MaxStored)
+	add("history", display.BytesOfLimit, uint64(l.Deleted), l.Limits.MaxHistory)
+	return strings.Join(parts, ", ")
 }
 
 func fileUsage(p string, size int64) duLine {
@@ -28,11 +73,11 @@ func fileUsage(p string, size int64) duLine {
 
 func dirUsage(p string, u mountctl.Usage) duLine {
 	used := inspect.UsageLine{Bytes: u.Bytes, Files: u.Files, Directories: u.Directories}
-	return duLine{cli.FieldOf(p), used, u.Retained}
+	return duLine{PathField: cli.FieldOf(p), UsageLine: used, Deleted: u.Retained}
 }
 
 func duCommand(o *cli.Options) *cobra.Command {
-	depth, sum := 1, false
+	depth, sum, quotas := 1, false, false
 	var walk duWalk
 	cmd := &cobra.Command{
 		Use: "du [PATH…]", Short: "show what takes space, by directory, owner or age",
@@ -47,8 +92,12 @@ Each name of a file with hard links counts, at the size last linked or written t
 A change shows in its own directory immediately, and propagates upwards at about one second
 per level, or up to five under continuous writes.
 
+--quotas adds the limits that are set on each directory itself, and how much of each is used.
+It needs a key. 'eggs df DIR' also shows the limits of the directories above.
+
 ` + duWalkHelp + "\n\n" + cli.ExitCodes,
 		Example: `  eggs du /home
+  eggs du --quotas /home
   eggs du -s /home /scratch
   eggs du -d 3 -o json / | jq 'sort_by(.bytes)'
   eggs du --retained /
@@ -67,25 +116,31 @@ per level, or up to five under continuous writes.
 				}
 				depth = 0
 			}
+			if quotas {
+				if err := cli.RefuseFlags(cmd, "with --quotas", "retained", "by", "unread"); err != nil {
+					return err
+				}
+			}
 			return walk.check(cmd)
 		},
 		RunE: cli.WithClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			if walk != (duWalk{}) {
 				return walk.run(ctx, o, c, cli.OrRoot(paths), depth)
 			}
-			return printUsage(ctx, o, c, cli.OrRoot(paths), depth)
+			return printUsage(ctx, o, c, cli.OrRoot(paths), depth, quotas)
 		}),
 	}
 	cmd.Flags().IntVarP(&depth, "depth", "d", 1, "number of directory levels to show below each path")
 	cmd.Flags().BoolVarP(&sum, "summary", "s", false, "show only a total for each path, like --depth 0")
+	cmd.Flags().BoolVar(&quotas, "quotas", false, "also show the limits of each directory, and their use")
 	walk.addFlags(cmd.Flags())
 	cli.AddHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
 	onMount := func(ctx context.Context, paths []string) error { return duOnMount(ctx, o, paths, depth) }
-	return o.ThroughMount(cmd, o.OnMounts(onMount), "retained", "by", "unread")
+	return o.ThroughMount(cmd, o.OnMounts(onMount), "quotas", "retained", "by", "unread")
 }
 
-// printUsage prints the counters of directories.
-func printUsage(ctx context.Context, o *cli.Options, c *client.Client, paths []string, depth int) error {
+// printUsage prints the counters of directories, and with quotas their limits.
+func printUsage(ctx context.Context, o *cli.Options, c *client.Client, paths []string, depth int, quotas bool) error {
 	lines := []duLine{}
 	for _, p := range paths {
 		p, a, err := cli.WalkTo(ctx, c, p)
@@ -96,17 +151,30 @@ func printUsage(ctx context.Context, o *cli.Options, c *client.Client, paths []s
 			return err
 		}
 	}
-	return printUsageLines(o, lines)
+	if !quotas {
+		for i := range lines {
+			lines[i].Limits = nil
+		}
+	}
+	return printUsageLines(o, lines, quotas)
 }
 
-func printUsageLines(o *cli.Options, lines []duLine) error {
+func printUsageLines(o *cli.Options, lines []duLine, quotas bool) error {
 	if o.JSON() {
 		return cli.PrintJSON(lines)
 	}
-	w := cli.NewTable(cli.Stdout, "SIZE\tFILES\tDIRECTORIES\tDELETED\tPATH")
+	header := "SIZE\tFILES\tDIRECTORIES\tDELETED\t"
+	if quotas {
+		header += "LIMITS\t"
+	}
+	w := cli.NewTable(cli.Stdout, header+"PATH")
 	for _, l := range lines {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(l.Bytes)), humanize.Comma(l.Files),
-			humanize.Comma(l.Directories), humanize.IBytes(uint64(l.Deleted)), cli.Printed(l.Path))
+		row := fmt.Sprintf("%s\t%s\t%s\t%s\t", humanize.IBytes(uint64(l.Bytes)), humanize.Comma(l.Files),
+			humanize.Comma(l.Directories), humanize.IBytes(uint64(l.Deleted)))
+		if quotas {
+			row += l.limitsText() + "\t"
+		}
+		fmt.Fprintf(w, "%s%s\n", row, cli.Printed(l.Path))
 	}
 	return w.Flush()
 }
@@ -128,5 +196,7 @@ func du(ctx context.Context, c *client.Client, p string, a *client.Attr, depth i
 			}
 		}
 	}
-	return append(lines, dirUsage(p, mountctl.UsageOf(a))), nil
+	line := dirUsage(p, mountctl.UsageOf(a))
+	line.Limits = limitsOf(a)
+	return append(lines, line), nil
 }

@@ -32,7 +32,7 @@ func duOnMount(ctx context.Context, o *cli.Options, paths []string, depth int) e
 		}
 	}
 	if len(u.lines) > 0 {
-		if err := cmp.Or(ctx.Err(), printUsageLines(o, u.lines)); err != nil {
+		if err := cmp.Or(ctx.Err(), printUsageLines(o, u.lines, false)); err != nil {
 			return err
 		}
 	}
