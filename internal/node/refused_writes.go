@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// policyWait is how long a status waits for policies that are not cached.
+	// policyWait is how long a status waits for paths and policies that are not cached.
 	policyWait = 200 * time.Millisecond
 	// maxRefusedPath is PATH_MAX, in bytes. A longer path is left out of a status.
 	maxRefusedPath = 4096
@@ -46,11 +46,17 @@ func (n *Node) noteRefusedWrites(ctx context.Context, reported []*wire.RefusedWr
 	return nil
 }
 
-// refusedWrites returns the refusals in directories that are still write-once.
+// refusedWrites returns the refusals in directories that are still at their path, and write-once.
 func (n *Node) refusedWrites() []*wire.RefusedWrites {
 	ctx, cancel := context.WithTimeout(n.ctx, policyWait)
 	defer cancel()
 	return slices.DeleteFunc(n.stats.refusals.Rows(), func(r *wire.RefusedWrites) bool {
+		a, err := n.client.Walk(ctx, string(r.Path))
+		gone := eggs.KindOf(err) == eggs.NotExist || eggs.KindOf(err) == eggs.NotDir
+		replaced := err == nil && uint64(a.ID) != r.Dir
+		if gone || replaced {
+			return true
+		}
 		p, _ := n.client.Policies(ctx, eggs.InodeID(r.Dir))
 		return p.Files.Changeable
 	})

@@ -4,8 +4,10 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -33,4 +35,22 @@ func TestRefusedWritesInStatus(t *testing.T) {
 	if got := x.n.NodeStatus().Refused; len(got) != 0 {
 		t.Errorf("the status still has %v", got)
 	}
+}
+
+// TestRefusedWritesInRemovedDirectory: the status advised a policy for a path at which the directory no longer was.
+func TestRefusedWritesInRemovedDirectory(t *testing.T) {
+	needs.Time(t)
+	x := newConfinedTest(t)
+	c, ctx := x.n.client, t.Context()
+	writeOnce := &wire.Policies{Files: &wire.FilesPolicy{}}
+	require.NoError(t, c.SetPolicy(ctx, eggs.Root, writeOnce, 0))
+	dir := memcluster.Mkdir(t, c, eggs.Root, "runs")
+	require.NoError(t, x.n.noteRefusedWrites(ctx, []*wire.RefusedWrites{{Dir: uint64(dir), Count: 1}}))
+	if got := x.n.NodeStatus().Refused; len(got) != 1 {
+		t.Fatalf("the status has %v", got)
+	}
+	require.NoError(t, c.Rmdir(ctx, eggs.Root, "runs"))
+	wait.Until(t, "the removed directory leaves the status", func() bool { return len(x.n.NodeStatus().Refused) == 0 })
+	memcluster.Mkdir(t, c, eggs.Root, "runs")
+	wait.Until(t, "its successor is not blamed", func() bool { return len(x.n.NodeStatus().Refused) == 0 })
 }

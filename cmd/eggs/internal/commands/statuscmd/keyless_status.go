@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -63,9 +64,13 @@ func (r *mountsReport) add(ctx context.Context, m keyless.Mount) {
 		p.What, p.Subject = "mount "+cli.Quoted(m.Path)+": "+p.What, m.Path
 		r.Problems = append(r.Problems, p)
 	}
+	var gone map[string]bool
+	if !p.Unavailable { // without an answer in time, the directories count as present
+		gone, _ = keyless.Within(cli.HomeTime, func() (map[string]bool, error) { return goneDirs(m.Refused), nil })
+	}
 	for _, x := range m.Refused {
 		if !x.IsLoss() {
-			r.Refused = append(r.Refused, inspect.RefusalItemOf(x, remedyOf(x)))
+			r.Refused = append(r.Refused, inspect.RefusalItemOf(x, remedyOf(x, gone)))
 		}
 	}
 	if p.Unavailable {
@@ -131,12 +136,29 @@ func problemOfMount(m keyless.Mount) statusProblem {
 	return statusProblem{}
 }
 
-func remedyOf(r mountctl.Refusal) string {
+// goneDirs returns the directories of refusals that no longer exist.
+func goneDirs(all []mountctl.Refusal) map[string]bool {
+	gone := map[string]bool{}
+	for _, r := range all {
+		dir := filepath.Dir(string(r.Path))
+		if _, asked := gone[dir]; !asked && r.Path != nil {
+			_, err := os.Stat(dir)
+			gone[dir] = errors.Is(err, fs.ErrNotExist)
+		}
+	}
+	return gone
+}
+
+// remedyOf advises no command for a directory that is gone.
+func remedyOf(r mountctl.Refusal, gone map[string]bool) string {
 	dir := "DIRECTORY"
 	if r.Path != nil {
 		dir = display.ShellWord(filepath.Dir(string(r.Path)))
 	}
+	concernsPolicy := r.Reason == mountctl.WriteOnce || r.Reason == mountctl.Quota
 	switch {
+	case concernsPolicy && gone[filepath.Dir(string(r.Path))]:
+		return "its directory has since been removed or renamed"
 	case r.Reason == mountctl.WriteOnce && r.Linked:
 		return "it has hard links, and the oldest is in a write-once directory: replace it by a copy"
 	case r.Reason == mountctl.WriteOnce:
