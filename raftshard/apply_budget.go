@@ -6,7 +6,7 @@ import (
 )
 
 // A shard lists the directories whose old versions need attention, and the collector enforces their budgets
-// (docs/adr/0079).
+// (docs/adr/0079). Since version 32 the same index has those that are near their quota, for the status.
 
 // maxNearLimit directories are listed at a time: those of 250,000 homes, if all exceed their budgets at once.
 const maxNearLimit = 1000
@@ -19,9 +19,27 @@ func (a *apply) markNearLimit(id eggs.InodeID, d *DirectoryRecord) {
 	if !a.knowsBudgets() {
 		return
 	}
+	listsQuotas := a.version() >= wire.NearQuotaVersion
+	d.NearLimit = isNearRetainedLimit(id, d) || listsQuotas && isNearQuota(id, d)
+}
+
+// isNearRetainedLimit reports whether a directory exceeds its budget, or is near its limit stored.
+func isNearRetainedLimit(id eggs.InodeID, d *DirectoryRecord) bool {
 	overBudget := d.MaxHistory != 0 && d.allRetained() > d.MaxHistory
-	hasStored := d.MaxStored != 0 && !isVolumeRoot(id, d) && !removed(id, d)
-	d.NearLimit = overBudget || hasStored && total(d).bytes+d.allRetained() >= d.MaxStored-d.MaxStored/10
+	nearStored := wire.IsNearLimit(total(d).bytes+d.allRetained(), d.MaxStored)
+	return overBudget || nearStored && listsLimits(id, d)
+}
+
+// isNearQuota reports whether a directory is near its limit of bytes or of files.
+func isNearQuota(id eggs.InodeID, d *DirectoryRecord) bool {
+	used := total(d)
+	near := wire.IsNearLimit(used.bytes, d.MaxBytes) || wire.IsNearLimit(used.names(), d.MaxFiles)
+	return near && listsLimits(id, d)
+}
+
+// listsLimits reports whether a directory's quota and limit stored concern the index. Volumes have their own summary.
+func listsLimits(id eggs.InodeID, d *DirectoryRecord) bool {
+	return !isVolumeRoot(id, d) && !removed(id, d)
 }
 
 // markErased changes no time of the directory, and is not covered by its leases.

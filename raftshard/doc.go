@@ -186,6 +186,10 @@
 // the parents of its directories, and lists the sums that have changed (apply_retained_sums.go). Since version 29 a
 // removed link counts from its ForgetLink on, and only if its DropLink has left the file without a name.
 //
+// An index has the directories that exceed their budget or are near their limit stored, and since version 32 those that
+// are near their quota (apply_budget.go). Each entry that changes a directory decides that anew, and nothing else does.
+// So a directory that was near its quota before version 32 is missing until its next change.
+//
 // # Safety
 //
 // Each span is stored with its risks, as package safety defines them (apply_safety.go). A file with such spans has a

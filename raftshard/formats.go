@@ -53,7 +53,8 @@ import (
 //	'+' dir volume              wire.RetainedSum that is not yet reported to dir
 //	'J' dir shard               wire.RetainedSum that dir has received
 //	'I' file time               wire.VersionPair that the file's shard has yet to compare
-//	'!' dir                     nothing: it is near a limit of its old versions. Since version 29
+//	'!' dir                     nothing: it is near a limit of its old versions, since version 29; or near its
+//	                            quota, since version 32. DirectoryRecord.near_limit says the same
 //	'U' volume                  its wire.StoredBytes(8) in this shard, unless they are 0. Since version 15
 //	'D' disk                    its node, or nothing if that is not known. This and the next four since version 7.
 //	                            Since version 10 the digest of the node's failure domain follows, unless that is 0

@@ -16,7 +16,7 @@ func (a *query) listDirs(v *wire.ListDirs) error {
 	case v.GetDue():
 		out.Ids, out.End = a.dirIDs(tableDirDue, v)
 		if v.GetAfter() == 0 {
-			out.NearLimit = a.nearLimit(v)
+			a.listNearLimit(v, out)
 		}
 	default:
 		out.Ids, out.End = a.dirIDs(tableDirectory, v)

@@ -261,6 +261,13 @@ func (s *script) answer(ans *wire.ShardAnswer, a *args) string {
 	case *wire.ShardAnswer_ListDirs:
 		s.idList(&b, x.ListDirs.Ids)
 		end(x.ListDirs.End)
+		for _, a := range x.ListDirs.NearLimit {
+			fmt.Fprintf(&b, "near a limit of old versions: %s\n", s.sym(a.Id))
+		}
+		for _, u := range x.ListDirs.NearQuota.GetFullest() {
+			fmt.Fprintf(&b, "near its quota: %s bytes=%d/%d files=%d/%d\n", s.sym(u.Dir), u.Bytes, u.MaxBytes,
+				u.Files, u.MaxFiles)
+		}
 	case *wire.ShardAnswer_FilesOnDisk:
 		s.idList(&b, x.FilesOnDisk.Files)
 		end(x.FilesOnDisk.End)

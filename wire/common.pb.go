@@ -1892,6 +1892,136 @@ func (x *QuotaPolicy) GetMaxFiles() uint64 {
 	return 0
 }
 
+// QuotaUsage is a directory's quota, as in QuotaPolicy, and what counts against it.
+type QuotaUsage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	MaxBytes      uint64                 `protobuf:"varint,3,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	Files         uint64                 `protobuf:"varint,4,opt,name=files,proto3" json:"files,omitempty"`
+	MaxFiles      uint64                 `protobuf:"varint,5,opt,name=max_files,json=maxFiles,proto3" json:"max_files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QuotaUsage) Reset() {
+	*x = QuotaUsage{}
+	mi := &file_wire_common_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QuotaUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QuotaUsage) ProtoMessage() {}
+
+func (x *QuotaUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QuotaUsage.ProtoReflect.Descriptor instead.
+func (*QuotaUsage) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *QuotaUsage) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *QuotaUsage) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *QuotaUsage) GetMaxBytes() uint64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *QuotaUsage) GetFiles() uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *QuotaUsage) GetMaxFiles() uint64 {
+	if x != nil {
+		return x.MaxFiles
+	}
+	return 0
+}
+
+// QuotaSummary has directories that have used nine tenths of their quota and are no volume. Since version 32.
+type QuotaSummary struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Fullest       []*QuotaUsage          `protobuf:"bytes,2,rep,name=fullest,proto3" json:"fullest,omitempty"` // some of them, the fullest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QuotaSummary) Reset() {
+	*x = QuotaSummary{}
+	mi := &file_wire_common_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QuotaSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QuotaSummary) ProtoMessage() {}
+
+func (x *QuotaSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QuotaSummary.ProtoReflect.Descriptor instead.
+func (*QuotaSummary) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *QuotaSummary) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *QuotaSummary) GetFullest() []*QuotaUsage {
+	if x != nil {
+		return x.Fullest
+	}
+	return nil
+}
+
 // Tally is a number of files and the sum of their sizes.
 type Tally struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1903,7 +2033,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1915,7 +2045,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1928,7 +2058,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{24}
+	return file_wire_common_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Tally) GetFiles() uint64 {
@@ -1965,7 +2095,7 @@ type Safety struct {
 
 func (x *Safety) Reset() {
 	*x = Safety{}
-	mi := &file_wire_common_proto_msgTypes[25]
+	mi := &file_wire_common_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2107,7 @@ func (x *Safety) String() string {
 func (*Safety) ProtoMessage() {}
 
 func (x *Safety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[25]
+	mi := &file_wire_common_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2120,7 @@ func (x *Safety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safety.ProtoReflect.Descriptor instead.
 func (*Safety) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{25}
+	return file_wire_common_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Safety) GetLost() *Tally {
@@ -2086,7 +2216,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_wire_common_proto_msgTypes[26]
+	mi := &file_wire_common_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2098,7 +2228,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[26]
+	mi := &file_wire_common_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2111,7 +2241,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{26}
+	return file_wire_common_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Span) GetOffset() uint64 {
@@ -2212,7 +2342,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_wire_common_proto_msgTypes[27]
+	mi := &file_wire_common_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2224,7 +2354,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[27]
+	mi := &file_wire_common_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2237,7 +2367,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{27}
+	return file_wire_common_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Location) GetD() uint32 {
@@ -2293,7 +2423,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_wire_common_proto_msgTypes[28]
+	mi := &file_wire_common_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2305,7 +2435,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[28]
+	mi := &file_wire_common_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2318,7 +2448,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{28}
+	return file_wire_common_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Block) GetDisk() uint64 {
@@ -2360,7 +2490,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_wire_common_proto_msgTypes[29]
+	mi := &file_wire_common_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2372,7 +2502,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[29]
+	mi := &file_wire_common_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2385,7 +2515,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{29}
+	return file_wire_common_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Certificate) GetDisk() uint64 {
@@ -2456,7 +2586,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_wire_common_proto_msgTypes[30]
+	mi := &file_wire_common_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2468,7 +2598,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[30]
+	mi := &file_wire_common_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2481,7 +2611,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{30}
+	return file_wire_common_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Proof) GetDisk() uint64 {
@@ -2668,7 +2798,17 @@ const file_wire_common_proto_rawDesc = "" +
 	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"G\n" +
 	"\vQuotaPolicy\x12\x1b\n" +
 	"\tmax_bytes\x18\x01 \x01(\x04R\bmaxBytes\x12\x1b\n" +
-	"\tmax_files\x18\x02 \x01(\x04R\bmaxFiles\"3\n" +
+	"\tmax_files\x18\x02 \x01(\x04R\bmaxFiles\"\x84\x01\n" +
+	"\n" +
+	"QuotaUsage\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1b\n" +
+	"\tmax_bytes\x18\x03 \x01(\x04R\bmaxBytes\x12\x14\n" +
+	"\x05files\x18\x04 \x01(\x04R\x05files\x12\x1b\n" +
+	"\tmax_files\x18\x05 \x01(\x04R\bmaxFiles\"U\n" +
+	"\fQuotaSummary\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12/\n" +
+	"\afullest\x18\x02 \x03(\v2\x15.eggs.wire.QuotaUsageR\afullest\"3\n" +
 	"\x05Tally\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x04R\x05files\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xa4\x03\n" +
@@ -2743,7 +2883,7 @@ func file_wire_common_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_wire_common_proto_goTypes = []any{
 	(SpanState)(0),         // 0: eggs.wire.SpanState
 	(*Error)(nil),          // 1: eggs.wire.Error
@@ -2770,18 +2910,20 @@ var file_wire_common_proto_goTypes = []any{
 	(*VersionsPolicy)(nil), // 22: eggs.wire.VersionsPolicy
 	(*ObjectLock)(nil),     // 23: eggs.wire.ObjectLock
 	(*QuotaPolicy)(nil),    // 24: eggs.wire.QuotaPolicy
-	(*Tally)(nil),          // 25: eggs.wire.Tally
-	(*Safety)(nil),         // 26: eggs.wire.Safety
-	(*Span)(nil),           // 27: eggs.wire.Span
-	(*Location)(nil),       // 28: eggs.wire.Location
-	(*Block)(nil),          // 29: eggs.wire.Block
-	(*Certificate)(nil),    // 30: eggs.wire.Certificate
-	(*Proof)(nil),          // 31: eggs.wire.Proof
-	nil,                    // 32: eggs.wire.Attr.XattrsEntry
+	(*QuotaUsage)(nil),     // 25: eggs.wire.QuotaUsage
+	(*QuotaSummary)(nil),   // 26: eggs.wire.QuotaSummary
+	(*Tally)(nil),          // 27: eggs.wire.Tally
+	(*Safety)(nil),         // 28: eggs.wire.Safety
+	(*Span)(nil),           // 29: eggs.wire.Span
+	(*Location)(nil),       // 30: eggs.wire.Location
+	(*Block)(nil),          // 31: eggs.wire.Block
+	(*Certificate)(nil),    // 32: eggs.wire.Certificate
+	(*Proof)(nil),          // 33: eggs.wire.Proof
+	nil,                    // 34: eggs.wire.Attr.XattrsEntry
 }
 var file_wire_common_proto_depIdxs = []int32{
 	12, // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
-	32, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
+	34, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
 	11, // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
 	7,  // 3: eggs.wire.Attr.presences:type_name -> eggs.wire.Presence
 	6,  // 4: eggs.wire.Attr.history:type_name -> eggs.wire.AttrHistory
@@ -2798,21 +2940,22 @@ var file_wire_common_proto_depIdxs = []int32{
 	14, // 15: eggs.wire.Policies.history:type_name -> eggs.wire.HistoryPolicy
 	13, // 16: eggs.wire.Policies.shards:type_name -> eggs.wire.ShardsPolicy
 	18, // 17: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
-	25, // 18: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
-	25, // 19: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
-	25, // 20: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
-	25, // 21: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
-	25, // 22: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
-	25, // 23: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
-	25, // 24: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
-	28, // 25: eggs.wire.Span.locations:type_name -> eggs.wire.Location
-	0,  // 26: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
-	29, // 27: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	25, // 18: eggs.wire.QuotaSummary.fullest:type_name -> eggs.wire.QuotaUsage
+	27, // 19: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
+	27, // 20: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
+	27, // 21: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
+	27, // 22: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
+	27, // 23: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
+	27, // 24: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
+	27, // 25: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
+	30, // 26: eggs.wire.Span.locations:type_name -> eggs.wire.Location
+	0,  // 27: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
+	31, // 28: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_wire_common_proto_init() }
@@ -2827,7 +2970,7 @@ func file_wire_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_common_proto_rawDesc), len(file_wire_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   32,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

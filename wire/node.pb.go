@@ -835,9 +835,10 @@ type NodeStatus struct {
 	NearStored    uint32         `protobuf:"varint,44,opt,name=near_stored,json=nearStored,proto3" json:"near_stored,omitempty"`
 	FullestStored []*StoredUsage `protobuf:"bytes,45,rep,name=fullest_stored,json=fullestStored,proto3" json:"fullest_stored,omitempty"` // some of them, the fullest first
 	// Optional. When the node wants to restart for a stopped replica, by its clock; 0 unless that is imminent.
-	RetryDue      int64  `protobuf:"varint,46,opt,name=retry_due,json=retryDue,proto3" json:"retry_due,omitempty"`
-	Unready       bool   `protobuf:"varint,47,opt,name=unready,proto3" json:"unready,omitempty"`   // with groups_only, which does not set ready
-	Protocol      uint32 `protobuf:"varint,48,opt,name=protocol,proto3" json:"protocol,omitempty"` // as in its node.json, which is ahead of the facts during a migration. Since version 32
+	RetryDue      int64         `protobuf:"varint,46,opt,name=retry_due,json=retryDue,proto3" json:"retry_due,omitempty"`
+	Unready       bool          `protobuf:"varint,47,opt,name=unready,proto3" json:"unready,omitempty"`                     // with groups_only, which does not set ready
+	Protocol      uint32        `protobuf:"varint,48,opt,name=protocol,proto3" json:"protocol,omitempty"`                   // as in its node.json, which is ahead of the facts during a migration. Since version 32
+	NearQuota     *QuotaSummary `protobuf:"bytes,49,opt,name=near_quota,json=nearQuota,proto3" json:"near_quota,omitempty"` // of the shards that it leads. Since version 32
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1159,6 +1160,13 @@ func (x *NodeStatus) GetProtocol() uint32 {
 	return 0
 }
 
+func (x *NodeStatus) GetNearQuota() *QuotaSummary {
+	if x != nil {
+		return x.NearQuota
+	}
+	return nil
+}
+
 // StoredUsage is what a directory counts under its limit stored.
 type StoredUsage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1230,13 +1238,14 @@ func (x *StoredUsage) GetRetained() uint64 {
 
 // LeftOnDisk is what a node's repair scheduler has yet to move off a disk.
 type LeftOnDisk struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
-	Files         uint64                 `protobuf:"varint,2,opt,name=files,proto3" json:"files,omitempty"`
-	Blocks        uint64                 `protobuf:"varint,3,opt,name=blocks,proto3" json:"blocks,omitempty"`
-	Shards        uint32                 `protobuf:"varint,4,opt,name=shards,proto3" json:"shards,omitempty"` // how many it has counted, of those that it leads
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Disk            uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	Files           uint64                 `protobuf:"varint,2,opt,name=files,proto3" json:"files,omitempty"`
+	Blocks          uint64                 `protobuf:"varint,3,opt,name=blocks,proto3" json:"blocks,omitempty"`
+	Shards          uint32                 `protobuf:"varint,4,opt,name=shards,proto3" json:"shards,omitempty"`                                             // how many it has counted, of those that it leads
+	BlocksPerSecond float64                `protobuf:"fixed64,5,opt,name=blocks_per_second,json=blocksPerSecond,proto3" json:"blocks_per_second,omitempty"` // moved in the last minutes; 0 if that is not known. Since version 32
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *LeftOnDisk) Reset() {
@@ -1293,6 +1302,13 @@ func (x *LeftOnDisk) GetBlocks() uint64 {
 func (x *LeftOnDisk) GetShards() uint32 {
 	if x != nil {
 		return x.Shards
+	}
+	return 0
+}
+
+func (x *LeftOnDisk) GetBlocksPerSecond() float64 {
+	if x != nil {
+		return x.BlocksPerSecond
 	}
 	return 0
 }
@@ -4558,7 +4574,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
 	"\amembers\x18\x03 \x01(\fR\amembers\x12!\n" +
-	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\xbf\f\n" +
+	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\xf7\f\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -4605,19 +4621,22 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x0efullest_stored\x18- \x03(\v2\x16.eggs.wire.StoredUsageR\rfullestStored\x12\x1b\n" +
 	"\tretry_due\x18. \x01(\x03R\bretryDue\x12\x18\n" +
 	"\aunready\x18/ \x01(\bR\aunready\x12\x1a\n" +
-	"\bprotocol\x180 \x01(\rR\bprotocolJ\x04\b\x1f\x10 J\x04\b \x10!\"r\n" +
+	"\bprotocol\x180 \x01(\rR\bprotocol\x126\n" +
+	"\n" +
+	"near_quota\x181 \x01(\v2\x17.eggs.wire.QuotaSummaryR\tnearQuotaJ\x04\b\x1f\x10 J\x04\b \x10!\"r\n" +
 	"\vStoredUsage\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06stored\x18\x02 \x01(\x04R\x06stored\x12\x1d\n" +
 	"\n" +
 	"max_stored\x18\x03 \x01(\x04R\tmaxStored\x12\x1a\n" +
-	"\bretained\x18\x04 \x01(\x04R\bretained\"f\n" +
+	"\bretained\x18\x04 \x01(\x04R\bretained\"\x92\x01\n" +
 	"\n" +
 	"LeftOnDisk\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12\x16\n" +
 	"\x06blocks\x18\x03 \x01(\x04R\x06blocks\x12\x16\n" +
-	"\x06shards\x18\x04 \x01(\rR\x06shards\"\xaf\x01\n" +
+	"\x06shards\x18\x04 \x01(\rR\x06shards\x12*\n" +
+	"\x11blocks_per_second\x18\x05 \x01(\x01R\x0fblocksPerSecond\"\xaf\x01\n" +
 	"\vCheckRecord\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
 	"\bfindings\x18\x02 \x03(\v2\x12.eggs.wire.ProblemR\bfindings\x12\x1c\n" +
@@ -4981,9 +5000,10 @@ var file_wire_node_proto_goTypes = []any{
 	(*Lineage)(nil),            // 63: eggs.wire.Lineage
 	(*FactsDelta)(nil),         // 64: eggs.wire.FactsDelta
 	(*VolumeList)(nil),         // 65: eggs.wire.VolumeList
-	(*NamedSnapshot)(nil),      // 66: eggs.wire.NamedSnapshot
-	(*SnapshotSchedule)(nil),   // 67: eggs.wire.SnapshotSchedule
-	(*RegistrationState)(nil),  // 68: eggs.wire.RegistrationState
+	(*QuotaSummary)(nil),       // 66: eggs.wire.QuotaSummary
+	(*NamedSnapshot)(nil),      // 67: eggs.wire.NamedSnapshot
+	(*SnapshotSchedule)(nil),   // 68: eggs.wire.SnapshotSchedule
+	(*RegistrationState)(nil),  // 69: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
 	55, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
@@ -5016,41 +5036,42 @@ var file_wire_node_proto_depIdxs = []int32{
 	45, // 27: eggs.wire.NodeStatus.refused:type_name -> eggs.wire.RefusedWrites
 	11, // 28: eggs.wire.NodeStatus.left:type_name -> eggs.wire.LeftOnDisk
 	10, // 29: eggs.wire.NodeStatus.fullest_stored:type_name -> eggs.wire.StoredUsage
-	28, // 30: eggs.wire.CheckRecord.findings:type_name -> eggs.wire.Problem
-	14, // 31: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
-	66, // 32: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
-	66, // 33: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
-	67, // 34: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
-	0,  // 35: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
-	20, // 36: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	20, // 37: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	20, // 38: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	24, // 39: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	23, // 40: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
-	57, // 41: eggs.wire.Event.actor:type_name -> eggs.wire.Actor
-	55, // 42: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	1,  // 43: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	55, // 44: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	55, // 45: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	22, // 46: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	55, // 47: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
-	55, // 48: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	55, // 49: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	43, // 50: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	56, // 51: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	44, // 52: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
-	46, // 53: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
-	45, // 54: eggs.wire.LoadReport.refused:type_name -> eggs.wire.RefusedWrites
-	57, // 55: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
-	68, // 56: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	51, // 57: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	54, // 58: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	51, // 59: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	66, // 30: eggs.wire.NodeStatus.near_quota:type_name -> eggs.wire.QuotaSummary
+	28, // 31: eggs.wire.CheckRecord.findings:type_name -> eggs.wire.Problem
+	14, // 32: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
+	67, // 33: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
+	67, // 34: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
+	68, // 35: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
+	0,  // 36: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
+	20, // 37: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	20, // 38: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	20, // 39: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	24, // 40: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	23, // 41: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
+	57, // 42: eggs.wire.Event.actor:type_name -> eggs.wire.Actor
+	55, // 43: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	1,  // 44: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	55, // 45: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	55, // 46: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	22, // 47: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	55, // 48: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	55, // 49: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	55, // 50: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	43, // 51: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	56, // 52: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	44, // 53: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
+	46, // 54: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
+	45, // 55: eggs.wire.LoadReport.refused:type_name -> eggs.wire.RefusedWrites
+	57, // 56: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
+	69, // 57: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	51, // 58: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	54, // 59: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	51, // 60: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }

@@ -12908,7 +12908,8 @@ type Dirs struct {
 	Empty []*Attr `protobuf:"bytes,4,rep,name=empty,proto3" json:"empty,omitempty"`
 	// With due, in the first page without left_before: some directories whose old versions exceed their budget, or that
 	// have used nine tenths of their limit stored and are no volume. They have no xattrs. Since version 29.
-	NearLimit     []*Attr `protobuf:"bytes,5,rep,name=near_limit,json=nearLimit,proto3" json:"near_limit,omitempty"`
+	NearLimit     []*Attr       `protobuf:"bytes,5,rep,name=near_limit,json=nearLimit,proto3" json:"near_limit,omitempty"`
+	NearQuota     *QuotaSummary `protobuf:"bytes,6,opt,name=near_quota,json=nearQuota,proto3" json:"near_quota,omitempty"` // in the same page, unless the query is limited to volumes. Since version 32
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12974,6 +12975,13 @@ func (x *Dirs) GetEmpty() []*Attr {
 func (x *Dirs) GetNearLimit() []*Attr {
 	if x != nil {
 		return x.NearLimit
+	}
+	return nil
+}
+
+func (x *Dirs) GetNearQuota() *QuotaSummary {
+	if x != nil {
+		return x.NearQuota
 	}
 	return nil
 }
@@ -16465,14 +16473,16 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03due\x18\x03 \x01(\bR\x03due\x12\x1f\n" +
 	"\vleft_before\x18\x04 \x01(\x03R\n" +
 	"leftBefore\x12\x18\n" +
-	"\avolumes\x18\x05 \x03(\x06R\avolumes\"\x95\x01\n" +
+	"\avolumes\x18\x05 \x03(\x06R\avolumes\"\xcd\x01\n" +
 	"\x04Dirs\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x12\n" +
 	"\x04next\x18\x03 \x01(\x06R\x04next\x12%\n" +
 	"\x05empty\x18\x04 \x03(\v2\x0f.eggs.wire.AttrR\x05empty\x12.\n" +
 	"\n" +
-	"near_limit\x18\x05 \x03(\v2\x0f.eggs.wire.AttrR\tnearLimit\"M\n" +
+	"near_limit\x18\x05 \x03(\v2\x0f.eggs.wire.AttrR\tnearLimit\x126\n" +
+	"\n" +
+	"near_quota\x18\x06 \x01(\v2\x17.eggs.wire.QuotaSummaryR\tnearQuota\"M\n" +
 	"\vFilesOnDisk\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x06R\x05after\x12\x14\n" +
@@ -16897,7 +16907,8 @@ var file_wire_shard_proto_goTypes = []any{
 	(*InodeChanges)(nil),       // 205: eggs.wire.InodeChanges
 	(*SpanClass)(nil),          // 206: eggs.wire.SpanClass
 	(*Span)(nil),               // 207: eggs.wire.Span
-	(*Safety)(nil),             // 208: eggs.wire.Safety
+	(*QuotaSummary)(nil),       // 208: eggs.wire.QuotaSummary
+	(*Safety)(nil),             // 209: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
@@ -17166,29 +17177,30 @@ var file_wire_shard_proto_depIdxs = []int32{
 	178, // 263: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
 	178, // 264: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
 	178, // 265: eggs.wire.Dirs.near_limit:type_name -> eggs.wire.Attr
-	143, // 266: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	143, // 267: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	197, // 268: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	146, // 269: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	44,  // 270: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	148, // 271: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
-	149, // 272: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
-	149, // 273: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
-	153, // 274: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
-	158, // 275: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	208, // 276: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 277: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	91,  // 278: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	169, // 279: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 280: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	172, // 281: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	173, // 282: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	176, // 283: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	284, // [284:284] is the sub-list for method output_type
-	284, // [284:284] is the sub-list for method input_type
-	284, // [284:284] is the sub-list for extension type_name
-	284, // [284:284] is the sub-list for extension extendee
-	0,   // [0:284] is the sub-list for field type_name
+	208, // 266: eggs.wire.Dirs.near_quota:type_name -> eggs.wire.QuotaSummary
+	143, // 267: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	143, // 268: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	197, // 269: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	146, // 270: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	44,  // 271: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	148, // 272: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
+	149, // 273: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
+	149, // 274: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
+	153, // 275: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	158, // 276: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	209, // 277: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 278: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	91,  // 279: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	169, // 280: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 281: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	172, // 282: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	173, // 283: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	176, // 284: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	285, // [285:285] is the sub-list for method output_type
+	285, // [285:285] is the sub-list for method input_type
+	285, // [285:285] is the sub-list for extension type_name
+	285, // [285:285] is the sub-list for extension extendee
+	0,   // [0:285] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }

@@ -105,7 +105,7 @@ func (s *sweep) eachListed(
 		dirs := ans.GetListDirs()
 		s.noteBudgets(dirs.GetNearLimit())
 		empty := dirs.GetEmpty()
-		s.g.nearStored.note(shard, list, dirs)
+		s.g.nearLimits.note(shard, list, dirs)
 		for _, id := range dirs.GetIds() {
 			dir := eggs.InodeID(id)
 			if ctx.Err() != nil {
