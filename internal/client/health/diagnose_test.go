@@ -196,7 +196,7 @@ func TestDiagnosis(t *testing.T) {
 			s.dropReplicas(2, 0)
 			s.kill(3)
 		}, Unavailable, []string{
-			"1 of 257 groups have no majority → start node 00000003 at 10.0.0.3:3447;",
+			"1 of 257 groups has no majority → start node 00000003 at 10.0.0.3:3447;",
 			"1 group has a voter without a replica: node 00000002 lacks 0",
 			"node 00000003 → start it: groups need it for a majority",
 		}},
@@ -210,7 +210,7 @@ func TestDiagnosis(t *testing.T) {
 				n.Groups[7].State, n.Groups[7].Leader = "candidate", 0
 				n.Problems = []*wire.Problem{{What: "node " + display.ShortID(n.Id) + " is not ready: group 7 has no leader"}}
 			}
-		}, Unavailable, []string{"1 of 257 groups have no leader"}},
+		}, Unavailable, []string{"1 of 257 groups has no leader"}},
 		{"this client can't reach a node, and the others can", 3, func(s scene) {
 			s.kill(3)
 			s.Errors[id(3)] = eggs.E("wire.Dial", eggs.Timeout, "")
@@ -291,7 +291,7 @@ func TestDiagnosis(t *testing.T) {
 			s.facts.Disks[0].Retired, s.facts.Disks[0].Why = true, "asked for, empty"
 		}, Healthy, nil},
 		{"one disk of six is full", 3, func(s scene) { s.disk(1, 0).Free = 1 << 20 }, Degraded, []string{
-			"there are 5 (1 full) → 'eggs gc --now', or add disks",
+			"there are 5 (1 full) → 'eggs gc --now PATH', or add disks",
 		}},
 		{"one disk of six hangs", 3, func(s scene) {
 			s.disk(1, 0).Writable, s.disk(1, 0).HungNs = false, int64(time.Minute)
@@ -314,7 +314,7 @@ func TestDiagnosis(t *testing.T) {
 			for i, n := range s.Nodes {
 				n.Disks[0].Writable, n.Disks[1].Free = i == 0, 0
 			}
-		}, Unavailable, []string{"files over 128 KiB can't be written: 4+2 needs 6 disks … there are 1 (5 full)"}},
+		}, Unavailable, []string{"files over 128 KiB can't be written: 4+2 needs 6 disks … there is 1 (5 full)"}},
 		{"a disk drains and no other can take its blocks", 3, func(s scene) { s.facts.Disks[0].Draining = true }, Degraded, []string{
 			"there are 5 (1 draining or closed for writing) → cancel the drain or undo no-write, or add disks",
 		}},

@@ -24,13 +24,16 @@ func Directories(nodes []*wire.NodeStatus) (dirs []uint64) {
 	for _, x := range fullest {
 		dirs = append(dirs, x.Dir)
 	}
+	for _, x := range NearQuota(nodes).Fullest {
+		dirs = append(dirs, x.Dir)
+	}
 	slices.Sort(dirs)
 	return slices.Compact(dirs)
 }
 
-// directory returns a quoted path. A directory that is not in paths is named by its id, in the form that
+// DirectoryName returns a quoted path. A directory that is not in paths is named by its id, in the form that
 // 'eggs snapshot' accepts.
-func directory(paths map[uint64]string, id uint64) string {
+func DirectoryName(paths map[uint64]string, id uint64) string {
 	if path, ok := paths[id]; ok {
 		return display.Quote(path)
 	}

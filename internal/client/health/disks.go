@@ -7,6 +7,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/dustin/go-humanize/english"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
@@ -59,8 +61,8 @@ func (e *diagnosis) missingDisks() {
 				}
 				e.problem(ofDisk("disk-failed", d), false,
 					"its data is reconstructed on read"+e.rebuildNote(f)+
-						"; repair the disk, replace it, or retire it ('eggs disk retire --lost' first reports any "+
-						"data loss); keep its content until its blocks are rebuilt",
+						"; repair the disk, replace it, or "+retireLost(d)+
+						"; keep its content until its blocks are rebuilt",
 					"disk %s of node %s does not serve: %s", disk(d), display.ShortID(n.Id), PlainCause(d.Error))
 			}
 		}
@@ -77,12 +79,21 @@ func (e *diagnosis) missingDisks() {
 	}
 }
 
+// retireLost advises to retire a disk, whose id may be unknown.
+func retireLost(d *wire.DiskStatus) string {
+	id := "DISK"
+	if d.Id != 0 {
+		id = display.ShortID(d.Id)
+	}
+	return "retire it ('eggs disk retire --lost " + id + "' first reports any data loss)"
+}
+
 // missing reports a disk that is not served but may be intact.
 func (e *diagnosis) missing(f *wire.DiskFact, d *wire.DiskStatus, node uint64, why string) {
 	e.problem(ofDisk("disk-missing", d), false,
 		"restart the node with --disk for each of its disks, or name this one where it is now: its "+
 			"data is reconstructed on read"+e.rebuildNote(f)+
-			"; if it is permanently lost, retire it ('eggs disk retire --lost' first reports any data loss)",
+			"; if it is permanently lost, "+retireLost(d),
 		"disk %s of node %s is missing: %s", disk(d), display.ShortID(node), why)
 }
 
@@ -124,7 +135,7 @@ func (s shortage) remedy() string {
 		all = append(all, "repair the read-only disks")
 	}
 	if s.full > 0 {
-		all = append(all, "delete files and reclaim their space with 'eggs gc --now'")
+		all = append(all, "delete files and reclaim their space with 'eggs gc --now PATH'")
 	}
 	if s.closed > 0 {
 		all = append(all, "cancel the drain or undo no-write")
@@ -145,8 +156,15 @@ func (e *diagnosis) narrowSpans() {
 	if e.diskShortage != "" {
 		action += " when enough disks have free space"
 	}
-	e.problem(ofCluster("spans-narrow"), false,
-		action, "%d spans of files have fewer blocks than their policy asks for", spans)
+	e.problem(ofCluster("spans-narrow"), false, action, "%s", NarrowText(spans))
+}
+
+// NarrowText says that so many spans are narrower than their policy.
+func NarrowText(spans uint64) string {
+	if spans == 1 {
+		return "1 span of a file has fewer blocks than its policy asks for"
+	}
+	return fmt.Sprintf("%d spans of files have fewer blocks than their policy asks for", spans)
 }
 
 // writesFail is the code of the problem that too few disks take blocks for any span.
@@ -177,8 +195,8 @@ func (e *diagnosis) diskSpace() {
 		if have >= need {
 			continue
 		}
-		e.diskShortage = fmt.Sprintf("%s needs %d disks with free space, and there are %d%s",
-			k.Parity, need, have, short)
+		e.diskShortage = fmt.Sprintf("%s needs %s with free space, and there %s %d%s",
+			k.Parity, count(need, "disk"), english.PluralWord(have, "is", "are"), have, short)
 		narrower, ok := k.Parity.Fit(have)
 		if ok {
 			e.problem(ofCluster("too-few-disks"), false, short.remedy(),

@@ -60,7 +60,7 @@ type MirrorRow struct {
 func MirrorRows(s *wire.MirrorSummary, paths map[uint64]string) (mirrors []MirrorRow, abandoned []SnapshotRow) {
 	for _, m := range s.Mirrors {
 		row := MirrorRow{
-			Replica: directory(paths, m.Volume), Lag: display.Age(time.Duration(m.LagNs)), Limit: "none",
+			Replica: DirectoryName(paths, m.Volume), Lag: display.Age(time.Duration(m.LagNs)), Limit: "none",
 			State: mirrorState(m), Lagging: IsLagging(m),
 		}
 		if m.MaxLagNs > 0 {

@@ -53,7 +53,7 @@ func SnapshotRows(s *wire.SnapshotSummary, paths map[uint64]string) (newest []Sn
 		newest = append(newest, snapshotRow(x, paths, s.Time))
 	}
 	for _, x := range s.Failing {
-		row := ScheduleRow{Directory: directory(paths, x.Root), State: "overdue", Last: "never"}
+		row := ScheduleRow{Directory: DirectoryName(paths, x.Root), State: "overdue", Last: "never"}
 		if x.Suspended {
 			row.State = "suspended"
 		}
@@ -79,7 +79,7 @@ func LastScheduled(s *wire.SnapshotSchedule) (last int64) {
 }
 
 func snapshotRow(x *wire.NamedSnapshot, paths map[uint64]string, now int64) SnapshotRow {
-	return SnapshotRow{display.Quote(x.Name), directory(paths, x.Root), ago(now, x.Time)}
+	return SnapshotRow{display.Quote(x.Name), DirectoryName(paths, x.Root), ago(now, x.Time)}
 }
 
 func ago(now, t int64) string { return display.Age(time.Duration(now-t)) + " ago" }

@@ -29,9 +29,6 @@ func NearStored(nodes []*wire.NodeStatus) (count int, fullest []*wire.StoredUsag
 	return count, FullestStored(fullest)
 }
 
-// StoredName returns the quoted path of such a directory, or its id if it is not in paths.
-func StoredName(paths map[uint64]string, u *wire.StoredUsage) string { return directory(paths, u.Dir) }
-
 // fullDirectories warns once of all directories near their limit stored. It names none, since a warning reaches the
 // status page and notifications.
 func (e *diagnosis) fullDirectories() {

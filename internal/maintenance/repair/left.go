@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -110,7 +111,46 @@ func (l Left) orReported(disk eggs.DiskID, reports []*wire.NodeStatus) Left {
 // diskCounts has what a scheduler's last survey of each shard has found on the leaving disks, less what it has moved.
 type diskCounts struct {
 	mu sync.Mutex
-	of map[eggs.DiskID]*[eggs.Shards]diskCount
+	of map[eggs.DiskID]*leavingDisk
+}
+
+type leavingDisk struct {
+	shards [eggs.Shards]diskCount
+	rate   moveRate
+}
+
+const (
+	// ratePeriod is half the longest time over which the moves off a disk are averaged.
+	ratePeriod = 5 * time.Minute
+	// minRateTime is the shortest such time. A rate over less is too noisy.
+	minRateTime = 30 * time.Second
+)
+
+// moveRate counts the blocks that have moved in the current period and in the one before it.
+type moveRate struct{ earlier, current movePeriod }
+
+type movePeriod struct {
+	began time.Time
+	moved uint64
+}
+
+func (r *moveRate) add(now time.Time, moved uint64) {
+	if r.current.began.IsZero() {
+		r.earlier.began, r.current.began = now, now
+	} else if now.Sub(r.current.began) >= ratePeriod {
+		r.earlier, r.current = r.current, movePeriod{began: now}
+	}
+	r.current.moved += moved
+}
+
+// perSecond returns 0 if the rate is not known yet.
+func (r *moveRate) perSecond(now time.Time) float64 {
+	r.add(now, 0)
+	took := now.Sub(r.earlier.began)
+	if took < minRateTime {
+		return 0
+	}
+	return float64(r.earlier.moved+r.current.moved) / took.Seconds()
 }
 
 type diskCount struct {
@@ -123,10 +163,10 @@ func (c *diskCounts) track(leaving map[eggs.DiskID]clusterfacts.Leaving) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.of
-	c.of = map[eggs.DiskID]*[eggs.Shards]diskCount{}
+	c.of = map[eggs.DiskID]*leavingDisk{}
 	for d := range leaving {
 		if c.of[d] = old[d]; old[d] == nil {
-			c.of[d] = &[eggs.Shards]diskCount{}
+			c.of[d] = &leavingDisk{}
 		}
 	}
 }
@@ -134,8 +174,8 @@ func (c *diskCounts) track(leaving map[eggs.DiskID]clusterfacts.Leaving) {
 func (c *diskCounts) set(on onDisk, found Left) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if all := c.of[on.disk]; all != nil {
-		all[on.shard] = diskCount{files: found.Files, blocks: found.Blocks, known: true}
+	if d := c.of[on.disk]; d != nil {
+		d.shards[on.shard] = diskCount{files: found.Files, blocks: found.Blocks, known: true}
 	}
 }
 
@@ -144,8 +184,9 @@ func (c *diskCounts) subtract(s *client.BlockSpan, positions []int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, i := range positions {
-		if all := c.of[eggs.DiskID(s.Blocks[i].Disk)]; all != nil {
-			all[s.File.Shard()].moved++
+		if d := c.of[eggs.DiskID(s.Blocks[i].Disk)]; d != nil {
+			d.shards[s.File.Shard()].moved++
+			d.rate.add(time.Now(), 1)
 		}
 	}
 }
@@ -157,8 +198,8 @@ func (sc *Scheduler) Left() (all []*wire.LeftOnDisk) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, d := range slices.Sorted(maps.Keys(c.of)) {
-		sum := &wire.LeftOnDisk{Disk: uint64(d)}
-		for s, n := range c.of[d] {
+		sum := &wire.LeftOnDisk{Disk: uint64(d), BlocksPerSecond: c.of[d].rate.perSecond(time.Now())}
+		for s, n := range c.of[d].shards {
 			if n.known && sc.shards.Leads(eggs.ShardID(s)) {
 				blocks := n.blocks - min(n.moved, n.blocks)
 				sum.Shards, sum.Blocks = sum.Shards+1, sum.Blocks+blocks

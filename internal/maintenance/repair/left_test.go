@@ -2,6 +2,7 @@ package repair
 
 import (
 	"testing"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -31,4 +32,19 @@ func TestLeftFromSchedulers(t *testing.T) {
 	check(Left{2559, 5118, About})
 	sc.onDisks.track(nil)
 	check(listed)
+}
+
+// TestMoveRate: the rate is that of the last five to ten minutes, unknown at first, and 0 once nothing moves.
+func TestMoveRate(t *testing.T) {
+	var r moveRate
+	now := time.Unix(1, 0)
+	for _, step := range []struct{ seconds, perSecond, want int }{{29, 4, 0}, {1, 4, 4}, {600, 2, 2}, {600, 0, 0}} {
+		for range step.seconds {
+			r.add(now, uint64(step.perSecond))
+			now = now.Add(time.Second)
+		}
+		if got := r.perSecond(now); got != float64(step.want) {
+			t.Errorf("%+v: %v blocks a second", step, got)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -32,9 +33,10 @@ func Command(o *cli.Options) *cobra.Command {
 but with reduced fault tolerance) or unavailable (some operations fail). It lists each problem
 and what is being done about it. It also counts the files that are lost, unavailable,
 degraded, below their policy, or that would not survive the loss of a node. If there are
-volumes, it shows the usage and limits of the 20 fullest. It counts the named snapshots and
-their schedules, and lists the newest snapshots and the schedules that create none. It shows
-the lag and state of up to 20 mirrors, and the snapshots that mirrors have abandoned.
+volumes, it shows the usage and limits of the 20 fullest. It counts the directories at 90 % of
+their quota or more, and names the 20 fullest. It counts the named snapshots and their
+schedules, and lists the newest snapshots and the schedules that create none. It shows the
+lag and state of up to 20 mirrors, and the snapshots that mirrors have abandoned.
 
 Without a key, it says whether the mounts of this machine wait for the cluster, and why they
 have refused your last calls, with the remedies. It then takes none of the flags below.
@@ -68,10 +70,12 @@ Otherwise: ` + cli.ExitCodes,
 
 // showStatus prints the status. With exit, the health is the exit code.
 func showStatus(ctx context.Context, o *cli.Options, c *client.Client, exit bool) error {
-	st, paths, err := fullStatus(ctx, c)
+	st, err := problems.Status(ctx, c)
 	if err != nil {
 		return err
 	}
+	addRebuildEnds(st, time.Now())
+	paths := pathsIn(ctx, c, st)
 	if o.JSON() {
 		err = cli.PrintJSON(statusJSON(st, paths))
 	} else {
@@ -89,13 +93,12 @@ func showStatus(ctx context.Context, o *cli.Options, c *client.Client, exit bool
 	return err
 }
 
-// fullStatus returns the status, and the paths of the directories that it names.
-func fullStatus(ctx context.Context, c *client.Client) (st *client.ClusterStatus, paths map[uint64]string, err error) {
-	st, err = problems.Status(ctx, c)
-	if err != nil || st.NoMajority() {
-		return st, nil, err
+// pathsIn returns the paths of the directories that a status names.
+func pathsIn(ctx context.Context, c *client.Client, st *client.ClusterStatus) map[uint64]string {
+	if st.NoMajority() {
+		return nil
 	}
-	return st, usage.DisplayPaths(ctx, c, health.Directories(st.Nodes)), nil
+	return usage.DisplayPaths(ctx, c, health.Directories(st.Nodes))
 }
 
 type statusReport struct {
@@ -120,6 +123,7 @@ type statusReport struct {
 	Mirrors   *statusMirrors   `json:"mirrors"`   // likewise without mirrors and abandoned snapshots
 
 	NearStored *statusStored `json:"near_stored"` // null if no directory is near its limit stored
+	NearQuota  *statusQuotas `json:"near_quota"`  // null if no directory is near its quota
 }
 
 type statusProblem struct {
@@ -164,7 +168,7 @@ func statusJSON(st *client.ClusterStatus, paths map[uint64]string) statusReport 
 		Notes: append([]string{}, st.Notes...), Warnings: statusProblems(st.Warnings),
 		Backups: statusBackups(st), Scrub: scrubOf(st), Volumes: statusVolumesOf(st),
 		Snapshots: statusSnapshotsOf(st, paths), Mirrors: statusMirrorsOf(st, paths),
-		NearStored: statusStoredOf(st, paths),
+		NearStored: statusStoredOf(st, paths), NearQuota: statusQuotasOf(st, paths),
 	}
 	for _, l := range st.Routes.GetLeaders() {
 		if l != 0 {
@@ -230,7 +234,8 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 	printScrub(out, r.Scrub)
 	fmt.Fprintf(out, "last automatic backup: %s\n", health.LastBackup(st.Nodes, time.Now()))
 	if r.Next > 0 {
-		fmt.Fprintf(out, "%d nodes speak protocol %d already; the cluster follows when all do\n", r.Next, r.Protocol+1)
+		fmt.Fprintf(out, "%s protocol %d already; the cluster follows when all do\n",
+			english.Plural(r.Next, "node speaks", "nodes speak"), r.Protocol+1)
 	}
 	fmt.Fprintln(out)
 	w := cli.NewTable(out, "NODE\tADDRESS\tSTATE\tLEADS\tHOLDS\tDISKS\tFREE\tMEMORY\tHOST")
@@ -250,6 +255,9 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 		return err
 	}
 	if err := printStatusVolumes(out, st); err != nil {
+		return err
+	}
+	if err := printStatusQuotas(out, st, paths); err != nil {
 		return err
 	}
 	if err := printStatusStored(out, st, paths); err != nil {

@@ -17,6 +17,7 @@ import (
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/problems"
 	"eggsfs/wire"
 )
 
@@ -119,12 +120,17 @@ func (f *notifyFlags) check(ctx context.Context, o *cli.Options) (alert.Check, e
 		return alert.Check{}, err
 	}
 	defer c.Close()
-	st, paths, err := fullStatus(ctx, c)
+	st, err := problems.Status(ctx, c)
 	if err != nil {
 		return alert.Check{}, err
 	}
+	for _, n := range st.Nodes { // the paths of full homes would cost each check a listing of all homes
+		if n.NearQuota != nil {
+			n.NearQuota.Fullest = nil
+		}
+	}
 	var text strings.Builder
-	err = printStatus(&text, st, paths)
+	err = printStatus(&text, st, pathsIn(ctx, c, st))
 	return alert.Check{Problems: f.problems(st), Status: text.String(), Partial: st.NoMajority()}, err
 }
 

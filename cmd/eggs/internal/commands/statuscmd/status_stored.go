@@ -56,8 +56,8 @@ func printStatusStored(out io.Writer, st *client.ClusterStatus, paths map[uint64
 	fmt.Fprintln(out)
 	w := cli.NewTable(out, "DIRECTORY\tSTORED\tDELETED")
 	for _, u := range fullest {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", health.StoredName(paths, u), display.BytesOfLimit(u.Stored, u.MaxStored),
-			humanize.IBytes(u.Retained))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", health.DirectoryName(paths, u.Dir),
+			display.BytesOfLimit(u.Stored, u.MaxStored), humanize.IBytes(u.Retained))
 	}
 	return w.Flush()
 }
