@@ -55,18 +55,18 @@ func TestSkippedXattrs(t *testing.T) {
 		if differs := len(attrDifferences(have, want)) > 0; differs == skipped {
 			t.Errorf("%s: the copy differs: %v", name, differs)
 		}
-		var c copier
+		c := comparison{copy: &copier{}}
 		if differences := c.compareAttrs(t.Context(), have, want); len(differences) > 0 {
 			t.Errorf("%s: the verification says for each file %q", name, differences)
 		}
-		errs := c.losses.unreported()
+		errs := c.copy.losses.unreported()
 		if skipped {
 			require.NoError(t, errors.Join(errs...))
 		} else if len(errs) != 1 {
 			t.Errorf("%s: the errors are %v", name, errs)
 		}
-		if c.compared.failed.Load() == skipped || (c.compared.skipped.Load() == 1) != skipped {
-			t.Errorf("%s: failed is %v, and %d are skipped", name, c.compared.failed.Load(), c.compared.skipped.Load())
+		if c.failed.Load() == skipped || (c.skipped.Load() == 1) != skipped {
+			t.Errorf("%s: failed is %v, and %d are skipped", name, c.failed.Load(), c.skipped.Load())
 		}
 	}
 }

@@ -23,9 +23,11 @@ type Verification struct {
 	Passed             bool  // nothing differs, and everything could be read
 }
 
-// comparison counts a verification while it runs. It passes on the results that it is given.
+// comparison is a running verification of a copy. It stands in for the copy's Failures, to see whether any occur.
 type comparison struct {
 	Failures
+	copy *copier
+
 	files, directories, bytes, skipped atomic.Int64
 	failed                             atomic.Bool
 }
@@ -42,14 +44,13 @@ func (c *comparison) Add(ctx context.Context, err error) {
 func (t *copier) verify(ctx context.Context, plans []plan) {
 	t.files.SetLimit(copyFiles) // each holds two buffers
 	s := &cluster{tree: t.VerifyWith, verifies: true}
-	c := &t.compared
-	c.Failures = t.Failures
+	c := &comparison{Failures: t.Failures, copy: t}
 	t.Failures = c
 	var jobs []job
 	for _, p := range plans {
 		j := p(s)
 		jobs = append(jobs, j)
-		t.verifyEntry(ctx, j.from, j.name, target{dir: j.to})
+		c.verifyEntry(ctx, j.from, j.name, target{dir: j.to})
 	}
 	t.reportSurplus(ctx, jobs)
 	t.wait()
@@ -62,15 +63,15 @@ func (t *copier) verify(ctx context.Context, plans []plan) {
 	}
 }
 
-func (t *copier) verifyEntry(ctx context.Context, e entry, name string, to target) {
+func (c *comparison) verifyEntry(ctx context.Context, e entry, name string, to target) {
 	switch {
-	case t.isExcluded(to.d, name, e.isDir):
+	case c.copy.isExcluded(to.d, name, e.isDir):
 	case e.isDir:
-		t.folder(ctx, to.d, t.pathIn(to.d, name), func(d *copiedDir) (func() error, error) {
-			return nil, t.verifyDir(ctx, e, name, to, d)
+		c.copy.folder(ctx, to.d, c.copy.pathIn(to.d, name), func(d *copiedDir) (func() error, error) {
+			return nil, c.verifyDir(ctx, e, name, to, d)
 		})
 	default:
-		t.file(ctx, to.d, func() error { return t.verifyFile(ctx, e, name, to) })
+		c.copy.file(ctx, to.d, func() error { return c.verifyFile(ctx, e, name, to) })
 	}
 }
 
@@ -102,13 +103,13 @@ func errDiffers(path string, source *attrs, differences []string) error {
 	return fmt.Errorf("%s: differs from %s: %s", quote(path), quote(source.path), strings.Join(differences, "; "))
 }
 
-func (t *copier) verifyDir(ctx context.Context, e entry, name string, to target, d *copiedDir) error {
+func (c *comparison) verifyDir(ctx context.Context, e entry, name string, to target, d *copiedDir) error {
 	from, err := openSource(ctx, e)
 	if from == nil {
 		return err
 	}
 	d.hold(from)
-	if name != "." && t.direction.checkSource(from) != nil { // the copy has reported it
+	if name != "." && c.copy.direction.checkSource(from) != nil { // the copy has reported it
 		return nil
 	}
 	dir, err := openCopy(ctx, from.attrs(), to.dir, name)
@@ -116,26 +117,26 @@ func (t *copier) verifyDir(ctx context.Context, e entry, name string, to target,
 		return err
 	}
 	d.hold(dir)
-	t.compared.directories.Add(1)
-	if have, want := dir.attrs(), from.attrs(); t.Preserve {
-		t.Failures.Add(ctx, errDiffers(have.path, want, t.compareAttrs(ctx, have, want)))
+	c.directories.Add(1)
+	if have, want := dir.attrs(), from.attrs(); c.copy.Preserve {
+		c.copy.Failures.Add(ctx, errDiffers(have.path, want, c.compareAttrs(ctx, have, want)))
 	}
-	return t.eachEntry(ctx, from, func(e entry) { t.verifyEntry(ctx, e, e.name, target{dir: dir, d: d}) })
+	return c.copy.eachEntry(ctx, from, func(e entry) { c.verifyEntry(ctx, e, e.name, target{dir: dir, d: d}) })
 }
 
-func (t *copier) verifyFile(ctx context.Context, e entry, name string, to target) error {
+func (c *comparison) verifyFile(ctx context.Context, e entry, name string, to target) error {
 	from, err := openSource(ctx, e)
 	if from == nil {
 		return err
 	}
 	defer from.close()
-	if t.wanted(from) == nil {
+	if c.copy.wanted(from) == nil {
 		return nil
 	}
 	want, g := from.attrs(), &linkGroup{}
-	if t.Preserve && want.links > 1 {
+	if c.copy.Preserve && want.links > 1 {
 		var leave func()
-		g, leave = t.links.enter(want, "")
+		g, leave = c.copy.links.enter(want, "")
 		defer leave()
 	}
 	n, err := openCopy(ctx, want, to.dir, name)
@@ -143,7 +144,7 @@ func (t *copier) verifyFile(ctx context.Context, e entry, name string, to target
 		return err
 	}
 	defer n.close()
-	t.compared.files.Add(1)
+	c.files.Add(1)
 	have := n.attrs()
 	var differences []string
 	switch g.copy {
@@ -154,38 +155,38 @@ func (t *copier) verifyFile(ctx context.Context, e entry, name string, to target
 	default:
 		differences = append(differences, "it is not a hard link to "+quote(g.path))
 	}
-	if t.Preserve {
+	if c.copy.Preserve {
 		if have.links != want.links {
 			differences = append(differences, fmt.Sprintf("link count is %d, not %d", have.links, want.links))
 		}
-		differences = append(differences, t.compareAttrs(ctx, have, want)...)
+		differences = append(differences, c.compareAttrs(ctx, have, want)...)
 	}
-	difference, err := t.contentDifference(ctx, n, from)
+	difference, err := c.contentDifference(ctx, n, from)
 	if difference != "" {
 		differences = append(differences, difference)
 	}
 	if err != nil {
-		t.Failures.Add(ctx, err)
+		c.copy.Failures.Add(ctx, err)
 	}
 	return errDiffers(have.path, want, differences)
 }
 
 // compareAttrs is attrDifferences without the extended attributes that no copy can have. These are losses, which are
 // reported once for each cause.
-func (t *copier) compareAttrs(ctx context.Context, have, want *attrs) []string {
+func (c *comparison) compareAttrs(ctx context.Context, have, want *attrs) []string {
 	var lost losses
 	portable := *want
 	portable.xattrs = maps.Clone(want.xattrs)
 	for name := range want.xattrs {
 		if isSkipped(name) {
-			t.compared.skipped.Add(1)
+			c.skipped.Add(1)
 		} else if _, there := have.xattrs[name]; !there && !isPortable(name) {
-			t.compared.failed.Store(true)
+			c.failed.Store(true)
 			lost.add(xattrName(name), errNamespace)
 			delete(portable.xattrs, name)
 		}
 	}
-	t.report(ctx, have.path, lost)
+	c.copy.report(ctx, have.path, lost)
 	return attrDifferences(have, &portable)
 }
 
@@ -220,7 +221,7 @@ func attrDifferences(have, want *attrs) (all []string) {
 }
 
 // contentDifference describes how the content of two files of the same type differs, or returns "".
-func (t *copier) contentDifference(ctx context.Context, n, from node) (string, error) {
+func (c *comparison) contentDifference(ctx context.Context, n, from node) (string, error) {
 	switch have, want := n.attrs(), from.attrs(); {
 	case have.symlink != want.symlink:
 		return fmt.Sprintf("target is %s, not %s", quote(have.symlink), quote(want.symlink)), nil
@@ -244,9 +245,9 @@ func (t *copier) contentDifference(ctx context.Context, n, from node) (string, e
 	defer b.close()
 	a = withRemedy(a, "remove this file, and copy it again")
 	b = withRemedy(b, "restore this file from another copy")
-	at, err := t.firstDifference(ctx, a, b, from.attrs().size)
+	at, err := c.copy.firstDifference(ctx, a, b, from.attrs().size)
 	if err == nil {
-		t.compared.bytes.Add(from.attrs().size)
+		c.bytes.Add(from.attrs().size)
 	}
 	if at < 0 {
 		return "", err
