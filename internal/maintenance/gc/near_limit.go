@@ -1,6 +1,7 @@
 package gc
 
 import (
+	"context"
 	"sync"
 
 	"eggsfs/eggs"
@@ -37,6 +38,18 @@ func (n *nearLimits) note(shard eggs.ShardID, list *wire.ListDirs, answer *wire.
 	n.byShard[shard] = nearInShard{near, answer.GetNearQuota()}
 }
 
+// watchPaused lists the watched shards that no round takes. After a restore, that lasts for a week.
+func (g *Collector) watchPaused(ctx context.Context) {
+	paused := func(shard eggs.ShardID) bool { return g.cfg.Watches(shard) && !g.cfg.Leads(shard) }
+	g.eachShard(ctx, paused, func(shard eggs.ShardID) {
+		list := &wire.ListDirs{Limit: 1, Due: true}
+		q := &wire.ShardQuery{Shard: uint32(shard), Query: &wire.ShardQuery_ListDirs{ListDirs: list}}
+		if answer, err := g.c.Query(ctx, q); err == nil { // otherwise the last list stays until the next round
+			g.nearLimits.note(shard, list, answer.GetListDirs())
+		}
+	})
+}
+
 // NearLimits returns the directories that have used nine tenths of their limit stored, and those that have of their
 // quota, as of the last round. It omits volumes, and the shards that this node does not lead now.
 func (g *Collector) NearLimits() (stored []*wire.StoredUsage, quotas *wire.QuotaSummary) {
@@ -48,7 +61,7 @@ func (g *Collector) NearLimits() (stored []*wire.StoredUsage, quotas *wire.Quota
 		if len(near.stored) == 0 && near.quotas == nil {
 			continue
 		}
-		if !g.cfg.Leads(eggs.ShardID(shard)) {
+		if !g.cfg.Watches(eggs.ShardID(shard)) {
 			n.byShard[shard] = nearInShard{} // it would be out of date when the leadership returns
 			continue
 		}

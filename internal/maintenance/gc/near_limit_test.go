@@ -64,11 +64,12 @@ func TestNearQuota(t *testing.T) {
 			setQuota(dir, 1000)
 			memcluster.Put(t, c, dir, "f", 900)
 		}
-		var leads atomic.Bool
+		var leads, paused atomic.Bool
 		leads.Store(true)
-		g := gc.NewCollector(gc.Config{Client: c, Leads: func(s eggs.ShardID) bool {
-			return leads.Load() && (s == home.Shard() || s == volume.ID.Shard())
-		}})
+		watches := func(s eggs.ShardID) bool { return leads.Load() && (s == home.Shard() || s == volume.ID.Shard()) }
+		g := gc.NewCollector(gc.Config{
+			Client: c, Watches: watches, Leads: func(s eggs.ShardID) bool { return watches(s) && !paused.Load() },
+		})
 		var wg sync.WaitGroup
 		wg.Go(func() { g.Run(t.Context()) })
 		t.Cleanup(wg.Wait)
@@ -81,6 +82,7 @@ func TestNearQuota(t *testing.T) {
 			{"another node leads", func() { leads.Store(false) }, 0},
 			{"the leadership returns", func() { leads.Store(true) }, 1},
 			{"the quota is raised", func() { setQuota(home, 1001) }, 0},
+			{"it is lowered while the collection is paused", func() { paused.Store(true); setQuota(home, 900) }, 1},
 		} {
 			step.do()
 			time.Sleep(gc.DefaultInterval + 30*time.Second)
