@@ -156,11 +156,11 @@ func (e *diagnosis) narrowSpans() {
 	if e.diskShortage != "" {
 		action += " when enough disks have free space"
 	}
-	e.problem(ofCluster("spans-narrow"), false, action, "%s", NarrowText(spans))
+	e.problem(ofCluster("spans-narrow"), false, action, "%s", narrowText(spans))
 }
 
-// NarrowText says that so many spans are narrower than their policy.
-func NarrowText(spans uint64) string {
+// narrowText says that so many spans are narrower than their policy.
+func narrowText(spans uint64) string {
 	if spans == 1 {
 		return "1 span of a file has fewer blocks than its policy asks for"
 	}

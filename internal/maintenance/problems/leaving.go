@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/dustin/go-humanize/english"
+
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -45,7 +47,8 @@ func (f *Findings) addLeavingDisks(
 			tell("disk-leaving", d.String(), doing+"; they count again if the disk returns", "%s", LeftText(fact, n))
 		case m.HasOnlyGarbage(ctx, d):
 			tell("disk-drained", d.String(), "run 'eggs disk retire "+d.String()+"'",
-				"disk %s is drained, but %s%d blocks that no file needs can't be erased", d, n.Accuracy, n.Blocks)
+				"disk %s is drained, but %s%s that no file needs can't be erased", d, n.Accuracy,
+				count(n.Blocks, "block"))
 		default:
 			tell("disk-leaving", d.String(), doing, "%s", LeftText(fact, n))
 		}
@@ -58,9 +61,14 @@ func (f *Findings) addLeavingDisks(
 
 // LeftText says what the shards still have on a disk that blocks leave.
 func LeftText(f *wire.DiskFact, n repair.Left) string {
-	id := eggs.DiskID(f.GetId())
+	has := fmt.Sprintf("%s%s of %s", n.Accuracy, count(n.Blocks, "block"), count(n.Files, "file"))
 	if f.GetAbsent() {
-		return fmt.Sprintf("disk %s is absent and still has %s%d blocks of %d files", id, n.Accuracy, n.Blocks, n.Files)
+		return fmt.Sprintf("disk %s is absent and still has %s", eggs.DiskID(f.GetId()), has)
 	}
-	return fmt.Sprintf("disk %s is leaving and still has %s%d blocks of %d files", id, n.Accuracy, n.Blocks, n.Files)
+	return fmt.Sprintf("disk %s is leaving and still has %s", eggs.DiskID(f.GetId()), has)
+}
+
+// count is display.Count without thousands separators, which the texts of problems do not have.
+func count(n uint64, noun string) string {
+	return fmt.Sprint(n, " ", english.PluralWord(int(n), noun, ""))
 }
