@@ -80,8 +80,7 @@ func (a *apply) removeOwner(v *wire.RemoveOwner) (*wire.Result, error) {
 		return nil, fail(eggs.Invalid, id, "", "the root cannot be removed")
 	}
 	if isVolumeRoot(id, d) && !v.Volume {
-		return nil, fail(eggs.Permission, id, "", "the directory is the root of a volume: use "+
-			"'eggs volume remove PATH'")
+		return nil, fail(eggs.Permission, id, "", "the directory is the root of a volume: use 'eggs volume remove'")
 	}
 	if a.hasKeys(tableEdge, id) {
 		return nil, fail(eggs.NotEmpty, id, "", "")

@@ -103,7 +103,7 @@ func (a *apply) checkRewrite(v *wire.RewriteSpan, id eggs.InodeID, before, after
 		return fail(eggs.Conflict, id, "", "a copy or a version was made of it meanwhile: repeat the rewrite")
 	}
 	return fail(eggs.Invalid, id, "", "other files or versions share its spans, and "+harm+
-		": rewrite them together with a current 'eggs rewrite PATH', or replace the file by a copy made with "+
+		": rewrite them together with a current 'eggs rewrite', or replace the file by a copy made with "+
 		"'cp --reflink=never'")
 }
 

@@ -207,7 +207,7 @@
 //
 // # Invariants
 //
-// Check checks the system's invariants that one shard can see, by the numbers of docs/internals/testing.md. It trusts
+// Check checks the system's invariants that one shard can see, as docs/internals/invariants.md numbers them. It trusts
 // what its edges and inodes say of other shards.
 //
 // Invariants 1 (at most one current edge of a name) and 16 for linked files hold by the layout: a name has one key,

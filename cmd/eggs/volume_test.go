@@ -60,7 +60,7 @@ func TestVolumeCommands(t *testing.T) {
 	s.run(cli.ExitFailure, "mv /t/ann/g /t/bob", wire.BetweenVolumes)
 	s.run(cli.ExitFailure, "ln /t/ann/g /t/bob", "a hard link cannot be in another volume")
 	s.run(cli.ExitOK, "cp /t/ann/g /t/bob")
-	s.run(cli.ExitPermission, "rm -r /t/bob", "use 'eggs volume remove PATH'")
+	s.run(cli.ExitPermission, "rm -r /t/bob", "use 'eggs volume remove'")
 	s.run(cli.ExitNotFound, "cat /t/bob/g")
 	s.run(cli.ExitFailure, "volume remove /t/ann", "the key ann is confined to the volume: revoke it first")
 	s.run(cli.ExitOK, "key revoke ann")

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize"
-
 	"github.com/dustin/go-humanize/english"
 
 	"eggsfs/eggs"

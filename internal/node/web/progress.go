@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/problems"
 	"eggsfs/internal/maintenance/repair"
@@ -138,14 +139,5 @@ func until(was, is sample) string {
 	case is.left >= was.left:
 		return "nothing has moved for " + display.Age(took)
 	}
-	rest := time.Duration(float64(took) * float64(is.left) / float64(was.left-is.left))
-	if rest > 100*24*time.Hour {
-		return "at this rate it takes months"
-	}
-	end := is.at.Add(rest).Local()
-	format := "15:04"
-	if rest > 12*time.Hour {
-		format = "2006-01-02 15:04"
-	}
-	return fmt.Sprintf("done at about %s, in %s", end.Format(format), display.Age(rest))
+	return health.EndText(is.at, took.Seconds()*float64(is.left)/float64(was.left-is.left))
 }

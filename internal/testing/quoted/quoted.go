@@ -40,6 +40,9 @@ var mentions = []string{
 	"health as in eggs status",
 	"see eggsfuse --spill-dir and --spill-max",
 	"for eggsfuse --allow-other",
+	// Replicas store the texts of these refusals, so all releases must have the same.
+	"is the root of a volume: use 'eggs volume remove'",
+	"with a current 'eggs rewrite'",
 }
 
 // Check checks all lines that call a program. newRoot returns its command tree, with no flag set.
