@@ -59,10 +59,9 @@ func (f *Findings) addLeavingDisks(
 
 // LeftText says what the shards still have on a disk that blocks leave.
 func LeftText(f *wire.DiskFact, n repair.Left) string {
-	state := "leaving"
+	has := fmt.Sprintf("%s%s of %s", n.Accuracy, display.Count(n.Blocks, "block"), display.Count(n.Files, "file"))
 	if f.GetAbsent() {
-		state = "absent"
+		return fmt.Sprintf("disk %s is absent and still has %s", eggs.DiskID(f.GetId()), has)
 	}
-	return fmt.Sprintf("disk %s is %s and still has %s%s of %s", eggs.DiskID(f.GetId()), state, n.Accuracy,
-		display.Count(n.Blocks, "block"), display.Count(n.Files, "file"))
+	return fmt.Sprintf("disk %s is leaving and still has %s", eggs.DiskID(f.GetId()), has)
 }
