@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -97,8 +98,13 @@ func TestNoWorker(t *testing.T) {
 		s.retire(1)
 		s.start()
 		s.finish()
-		if st := s.leaders[0].stats(); st.Failed != 3 || len(events) != 1 {
-			t.Errorf("%+v, %d events", st, len(events))
+		if st := s.leaders[0].stats(); st.Failed != 3 || len(events) == 0 {
+			t.Fatalf("%+v, %d events", st, len(events))
+		}
+		for <-events; len(events) > 0; { // the failure is reported once
+			if text := <-events; !strings.HasPrefix(text, "repair has caught up") {
+				t.Errorf("a further event: %s", text)
+			}
 		}
 	})
 }

@@ -217,7 +217,7 @@ func (r *run) emptyNext(ctx context.Context, changed manifest.Parts) error {
 }
 
 // move moves objects to tree/. One whose name the store refuses there is copied to other/. Any other failure ends
-// the run, and the next one tries again.
+// the run, and the next one tries again, unless it is a resync: that is the way past a refusal in unknown words.
 func (r *run) move(ctx context.Context, all []*manifest.Entry) error {
 	if !r.record.Cleanup.Deleted {
 		r.record.Cleanup.Deleted = true
@@ -238,9 +238,11 @@ func (r *run) move(ctx context.Context, all []*manifest.Entry) error {
 	if err != nil {
 		return cmp.Or(moveErr, err)
 	}
+	givesUp := r.Resync && moveErr != nil && !errors.Is(moveErr, objects.ErrPassing)
 	for i, e := range all {
 		_, isLeft := left[keys[i]]
-		if !isLeft || !errors.Is(moveErr, objects.BadName(e.KeyIn(manifest.Tree))) {
+		isRefused := errors.Is(moveErr, objects.BadName(e.KeyIn(manifest.Tree))) || givesUp
+		if !isLeft || !isRefused {
 			continue
 		}
 		if err := r.Store.Copy(ctx, keys[i], e.KeyIn(manifest.Other)); err != nil {
@@ -251,7 +253,8 @@ func (r *run) move(ctx context.Context, all []*manifest.Entry) error {
 	}
 	if len(left) > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(left)))
-		return fmt.Errorf("move %q in %s: %w", first, r.Store, cmp.Or(moveErr, errNotMoved))
+		return fmt.Errorf("move %q in %s: %w. If that lasts, 'eggs-rclone --resync JOB' keeps the file in other/",
+			first, r.Store, cmp.Or(moveErr, errNotMoved))
 	}
 	r.Progress.Done.Add(int64(len(all)))
 	return nil

@@ -7,7 +7,7 @@
 //	spare.json      the same, written first. It counts if copy.json is truncated or absent
 //	manifest/       see package manifest
 //	tree/           an object for each file and symlink, under its path
-//	other/          the objects whose paths cannot be keys. A passing error puts none here (putByHash)
+//	other/          the objects whose paths cannot be keys. A passing error leaves none here (putByHash)
 //	next/           during a run: the objects that will replace some in tree/
 //	held/           former objects, among which may be the last copy of a file that has failed (held.go)
 //	exceptions.txt  the manifest's problems, for people

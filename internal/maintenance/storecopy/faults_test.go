@@ -1,6 +1,7 @@
 package storecopy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -42,13 +43,15 @@ func TestOnlyARefusedNameLeavesTheTree(t *testing.T) {
 		s.failWrites(map[string]error{
 			"next/f": errUnknown, "tree/dir/f": objects.ErrPassing, "next/dir/f": objects.ErrPassing,
 		})
-		for range 3 {
-			s.copy("dir/f: not copied", "f: earlier copy kept")
-			s.expect("objects", append(s.store.Keys("tree/"), s.store.Keys("other/")...), "tree/f")
+		s.copy("dir/f: not copied", "f: earlier copy kept")
+		s.expect("objects", append(s.store.Keys("tree/"), s.store.Keys("other/")...), "tree/f")
+		for range 2 { // a proxy may answer 403 to one name for good
+			s.copy("dir/f: copy kept", "f: earlier copy kept")
+			s.expect("objects", s.store.Keys("tree/"), "tree/f")
 		}
 		s.store.Fault = nil
 		s.copy()
-		s.expect("objects", s.store.Keys("tree/"), "tree/dir/f", "tree/f")
+		s.expect("objects", append(s.store.Keys("tree/"), s.store.Keys("other/")...), "tree/dir/f", "tree/f")
 
 		s.put("newer", "f")
 		s.store.Fault = func(key string) error { return map[string]error{"tree/f": errUnknown}[key] }
@@ -79,6 +82,36 @@ func TestUnknownRefusalIsAnException(t *testing.T) {
 		s.store.Fault = nil
 		s.copy()
 		s.expect("objects", s.store.Keys("tree/"), "tree/odd")
+	})
+}
+
+// A lasting refusal in unknown words failed every run, and no flag got past it.
+func TestResyncSettlesUnknownRefusals(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.put("old", "moved", "odd")
+		s.failWrites(map[string]error{"tree/odd": errUnknown, "next/odd": errUnknown})
+		s.copy("odd: copy kept")
+		before := s.store.Keys("other/")
+		s.copy("odd: copy kept")
+		s.expect("other/ after a further try", s.store.Keys("other/"), before...)
+		s.expectRestorable()
+
+		s.put("new", "moved")
+		refusesOdd := s.store.Fault
+		s.store.Fault = func(key string) error {
+			return cmp.Or(refusesOdd(key), map[string]error{"tree/moved": errUnknown}[key])
+		}
+		if _, err := Copy(s.Context(), s.job); err == nil {
+			s.Fatal("a run has succeeded without its move")
+		}
+		s.job.Resync = true
+		s.copy("odd: copy kept") // by the failed run, which it finishes first
+		s.job.Resync = false
+		s.copy()
+		s.expectRestorable()
+		s.put("newer", "odd")
+		s.copy()
+		s.expectRestorable()
 	})
 }
 

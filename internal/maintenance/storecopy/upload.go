@@ -21,7 +21,7 @@ type file struct {
 	old             *manifest.Entry  // nil: the base lacks the path
 	occupied        bool             // its key in tree/ may be in use, or below one that is
 	wanted          bool             // its content has yet to get into the store
-	inOther         manifest.Content // an equal object that a resync has found there, if it has a Place
+	inOther         manifest.Content // an equal object that is there already, if it has a Place
 	md5             string
 	readErr, putErr error
 }
@@ -205,20 +205,25 @@ func (u *uploader) placeByPath(files []*file) []*file {
 
 func (f *file) uploadKey() string { return f.KeyIn(f.Place) }
 
-// putByHash is for the paths that cannot be keys, or that the store has refused by name. It also takes a file that has
-// failed for an unknown cause, unless that has an object in tree/. Such a file keeps its problem, so that each later
-// run tries its path again.
+// putByHash is for the paths that cannot be keys, or that the store has refused by name. It also takes a file whose
+// name the store may have refused in other words. Such a file keeps its problem, so that each later run tries its path
+// again, until a resync fails with it too.
 func (u *uploader) putByHash(ctx context.Context, files []*file) error {
 	inDoubt := map[*file]error{}
 	files = selected(files, func(f *file) bool {
 		if !f.FitsTree() || errors.Is(f.putErr, objects.BadName(f.uploadKey())) {
 			return true
 		}
-		inTree := f.old.HasObject() && f.old.Place != manifest.Other
-		if inTree || !objects.MayConcernName(f.putErr) {
+		if !f.mayBeRefusedByName() {
 			return false
 		}
-		inDoubt[f] = f.putErr
+		wasInOther := f.old.HasObject()
+		if isSettled := wasInOther && (f.old.Problem == "" || u.resync); !isSettled {
+			inDoubt[f] = f.putErr
+		}
+		if wasInOther && !u.resync && f.old.Inode == f.Inode && !f.old.Outdated {
+			f.inOther = f.old.Content
+		}
 		return true
 	})
 	for _, f := range files {
@@ -233,6 +238,18 @@ func (u *uploader) putByHash(ctx context.Context, files []*file) error {
 		f.Problem = uploadProblem(cause)
 	}
 	return err
+}
+
+// mayBeRefusedByName reports whether other/ is worth a try after a failed upload. It never is for a file that has an
+// object in tree/. An error that usually passes counts only if the file is in other/, or an earlier run has failed too.
+func (f *file) mayBeRefusedByName() bool {
+	switch {
+	case f.old.HasObject() && f.old.Place != manifest.Other, !objects.MayConcernName(f.putErr):
+		return false
+	case errors.Is(f.putErr, objects.ErrPassing):
+		return f.old.HasObject() || f.old != nil && f.old.Problem != ""
+	}
+	return true
 }
 
 func uploadProblem(cause error) string { return "the upload has failed: " + display.ErrorText(cause) }

@@ -14,7 +14,7 @@ var (
 		"and repeat the command")
 	// ErrHung is the error of a call that was ended because it made no progress.
 	ErrHung = fmt.Errorf("it made no progress, and was ended: %w", ErrTryAgain)
-	// ErrPassing says nothing about the object or its name, but unlike ErrTryAgain it may concern one object only.
+	// ErrPassing rarely concerns the name, but unlike ErrTryAgain it may concern one object only.
 	ErrPassing = errors.New("the failure may pass")
 	ErrBadName = errors.New("the store refuses the name")
 	ErrDamaged = errors.New("the content is damaged")
@@ -27,9 +27,9 @@ type BadName string
 
 func (BadName) Error() string { return ErrBadName.Error() }
 
-// MayConcernName reports whether a write has failed for no known cause, and so might succeed under another key.
+// MayConcernName reports whether a failed write might succeed under another key.
 func MayConcernName(err error) bool {
-	return !IsInaccessible(err) && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrPassing)
+	return !IsInaccessible(err) && !errors.Is(err, ErrDamaged)
 }
 
 // IsInaccessible reports whether a failure says nothing about the objects' content, which may be intact.

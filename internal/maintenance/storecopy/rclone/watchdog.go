@@ -52,7 +52,7 @@ func (c *idleClock) expires(interval time.Duration, active bool) bool {
 		c.silent += interval
 		return c.idle >= c.limit
 	}
-	if c.silent >= c.limit/4 {
+	if c.silent >= c.limit*3/10 {
 		c.grace = c.limit / 15
 	}
 	c.silent = 0

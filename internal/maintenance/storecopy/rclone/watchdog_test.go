@@ -99,7 +99,7 @@ exit 1`)
 			t.Errorf("%q: %v", string(key), err)
 		}
 	}
-	if objects.MayConcernName(err) {
+	if !errors.Is(err, objects.ErrPassing) {
 		t.Errorf("520 is not known to pass: %v", err)
 	}
 }
