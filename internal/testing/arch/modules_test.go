@@ -5,6 +5,14 @@ import (
 	"testing"
 )
 
+// TestModuleCanBeInstalled: 'go install' refuses a published module that has one of these directives. So raft and
+// memberlist stay below the releases that need go-metrics 0.7, which lacks a package that raft-boltdb imports.
+func TestModuleCanBeInstalled(t *testing.T) {
+	if line := regexp.MustCompile(`(?m)^(replace|exclude)\b.*`).FindString(read(t, "go.mod")); line != "" {
+		t.Errorf("go.mod has %q", line)
+	}
+}
+
 // TestSameLibraries keeps the modules at the same versions. One small library that differs has everything above it
 // compiled and linted twice, which takes minutes.
 func TestSameLibraries(t *testing.T) {
