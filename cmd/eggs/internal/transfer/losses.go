@@ -108,6 +108,18 @@ func (t *lossTable) add(path string, l lostAttr) bool {
 	return true
 }
 
+// hasLost reports whether any file has lost an attribute.
+func (t *lossTable) hasLost(what string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for cause := range t.byCause {
+		if strings.HasPrefix(cause, what+" (") {
+			return true
+		}
+	}
+	return false
+}
+
 // unreported returns an error for each cause that no earlier call has returned.
 func (t *lossTable) unreported() (errs []error) {
 	t.mu.Lock()

@@ -70,3 +70,22 @@ func TestSkippedXattrs(t *testing.T) {
 		}
 	}
 }
+
+// TestVerifyCountsKnownLosses: the verification printed a line for each file that had lost its owner.
+func TestVerifyCountsKnownLosses(t *testing.T) {
+	c := comparison{copy: &copier{}}
+	var lost losses
+	lost.addValue("owner", "7", errors.New("not permitted"))
+	c.copy.report(t.Context(), "/f0", lost)
+	c.copy.losses.unreported()
+	for i := range 3 {
+		got := c.compareAttrs(t.Context(), &attrs{path: fmt.Sprint("/f", i)}, &attrs{uid: 7, gid: 8})
+		if len(got) != 1 || got[0] != "group is 0, not 8" {
+			t.Errorf("the differences of one file are %q", got)
+		}
+	}
+	const want = "3 files: not preserved: owner (--verify finds a difference): /f0, /f1, /f2"
+	if err := errors.Join(c.copy.losses.unreported()...); err == nil || err.Error() != want || !c.failed.Load() {
+		t.Errorf("the summary is %v, and failed is %v", err, c.failed.Load())
+	}
+}

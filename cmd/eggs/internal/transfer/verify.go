@@ -157,13 +157,14 @@ func (c *comparison) verifyFile(ctx context.Context, e entry, name string, to ta
 	}
 	if c.copy.Preserve {
 		if have.links != want.links {
-			differences = append(differences, fmt.Sprintf("link count is %d, not %d", have.links, want.links))
+			links := difference{"link count", fmt.Sprintf("is %d, not %d", have.links, want.links)}
+			differences = append(differences, c.describe(ctx, have.path, links)...)
 		}
 		differences = append(differences, c.compareAttrs(ctx, have, want)...)
 	}
-	difference, err := c.contentDifference(ctx, n, from)
-	if difference != "" {
-		differences = append(differences, difference)
+	inContent, err := c.contentDifference(ctx, n, from)
+	if inContent != "" {
+		differences = append(differences, inContent)
 	}
 	if err != nil {
 		c.copy.Failures.Add(ctx, err)
@@ -187,34 +188,52 @@ func (c *comparison) compareAttrs(ctx context.Context, have, want *attrs) []stri
 		}
 	}
 	c.copy.report(ctx, have.path, lost)
-	return attrDifferences(have, &portable)
+	return c.describe(ctx, have.path, attrDifferences(have, &portable)...)
+}
+
+// difference is an attribute in which a copy differs from its source.
+type difference struct{ what, how string }
+
+// describe returns the texts of a file's differences. It only counts those in an attribute that the copy has reported
+// as lost, since a line for each file would hide a difference in content.
+func (c *comparison) describe(ctx context.Context, path string, all ...difference) (texts []string) {
+	for _, d := range all {
+		text := d.what + " " + d.how
+		if !c.copy.losses.hasLost(d.what) {
+			texts = append(texts, text)
+			continue
+		}
+		c.failed.Store(true)
+		c.copy.report(ctx, path, losses{{cause: d.what + " (--verify finds a difference)", text: "--verify: " + text}})
+	}
+	return texts
 }
 
 // attrDifferences describes in which attributes a copy differs from its source. Reading changes the access time, so
 // that does not count.
-func attrDifferences(have, want *attrs) (all []string) {
-	add := func(format string, a ...any) { all = append(all, fmt.Sprintf(format, a...)) }
+func attrDifferences(have, want *attrs) (all []difference) {
+	add := func(what, format string, a ...any) { all = append(all, difference{what, fmt.Sprintf(format, a...)}) }
 	if have.uid != want.uid {
-		add("owner is %d, not %d", have.uid, want.uid)
+		add("owner", "is %d, not %d", have.uid, want.uid)
 	}
 	if have.gid != want.gid {
-		add("group is %d, not %d", have.gid, want.gid)
+		add("group", "is %d, not %d", have.gid, want.gid)
 	}
 	if have.mode != want.mode && !want.isSymlink() {
-		add("mode is %04o, not %04o", have.mode, want.mode)
+		add("mode", "is %04o, not %04o", have.mode, want.mode)
 	}
 	if !have.mtime.Equal(want.mtime) {
-		add("modification time is %s, not %s", timeText(have.mtime), timeText(want.mtime))
+		add("modification time", "is %s, not %s", timeText(have.mtime), timeText(want.mtime))
 	}
 	for _, name := range changedXattrs(have.xattrs, want.xattrs) {
 		_, there := have.xattrs[name]
 		switch _, wanted := want.xattrs[name]; {
 		case !there:
-			add("%s is missing", xattrName(name))
+			add(xattrName(name), "is missing")
 		case !wanted:
-			add("%s is not in the source", xattrName(name))
+			add(xattrName(name), "is not in the source")
 		default:
-			add("%s has another value", xattrName(name))
+			add(xattrName(name), "has another value")
 		}
 	}
 	return all
