@@ -32,6 +32,7 @@ func TestStoreCommands(t *testing.T) {
 	s.run(cli.ExitFailure, "store status "+store, "no complete copy", `"exceptions": 1`, `"age_seconds"`)
 	s.run(cli.ExitPartly, "store restore "+store+" /back", "lost: not copied")
 	s.output("cat /back/f", "text")
+	s.run(cli.ExitUsage, "store restore --path f --path g "+store+" /one", "one path")
 	s.run(0, "store restore --path f "+store+" /one", "1 path")
 	s.output("cat /one/f", "text")
 	require.NoError(t, os.Remove(store+"/tree/f"))

@@ -62,7 +62,13 @@ repeat it with --skip-damaged.`,
 	cmd.Flags().BoolVar(&local, "local", false, "DIR is on this machine, and no cluster is needed")
 	cmd.Flags().BoolVar(&choice.skipDamaged, "skip-damaged", false,
 		"finish DIR although objects are missing or damaged")
-	cmd.Flags().StringVar(&choice.path, "path", "", "restore only the folder or file at `PATH` in the copy")
+	cmd.Flags().Func("path", "restore only the folder or file at `PATH` in the copy", func(p string) error {
+		if choice.path != "" {
+			return errors.New("a restore takes one path; run it once for each")
+		}
+		choice.path = p
+		return nil
+	})
 	return cmd
 }
 
