@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"eggsfs/internal/procs"
 )
@@ -70,13 +71,16 @@ func (c *Cluster) ServeS3Of(ctx context.Context, bin string) (url string, err er
 }
 
 // KillGateway ends the gateway at once, if one runs.
-func (c *Cluster) KillGateway() {
+func (c *Cluster) KillGateway() { c.StopGateway(0) }
+
+// StopGateway asks the gateway to end, if one runs, and kills it after some time.
+func (c *Cluster) StopGateway(grace time.Duration) {
 	c.mu.Lock()
 	gateway := c.gateway
 	c.gateway = nil
 	c.mu.Unlock()
 	if gateway != nil {
-		gateway.Stop(0)
+		gateway.Stop(grace)
 	}
 }
 

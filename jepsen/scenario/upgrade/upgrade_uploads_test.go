@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"testing"
+	"time"
 
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/scenario"
@@ -47,7 +48,7 @@ func uploadsAcrossReleases(t *testing.T, r release) {
 		scenario.Sh(t, "%s", "cd "+dir+"; "+assertions+"\n"+s3Function(g)+uploadFunctions+script)
 	}
 	serve := func(bin string) {
-		c.KillGateway()
+		c.StopGateway(time.Minute) // a killed one keeps its delegations for as long as a request of the next may wait
 		g.URL, err = c.ServeS3Of(t.Context(), bin)
 		require.NoError(t, err)
 	}
