@@ -187,7 +187,7 @@
 // removed link counts from its ForgetLink on, and only if its DropLink has left the file without a name.
 //
 // An index has the directories that exceed their budget or are near their limit stored, and since version 32 those that
-// are near their quota (apply_budget.go). Each entry that changes a directory decides that anew, and nothing else does.
+// are near their quota (apply_budget.go). Each entry that changes a directory decides that again; nothing else does.
 // So a directory that was near its quota before version 32 is missing until its next change.
 //
 // # Safety

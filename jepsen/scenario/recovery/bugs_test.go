@@ -169,7 +169,7 @@ func TestNodeTriesAgain(t *testing.T) {
 	scenario.Sh(t, "mv %s.away %[1]s", key)
 	scenario.WaitOutput(t, good, ", last for a bug in raftshard", "status")
 	scenario.WaitOutput(t, good, "a bug has stopped 1 of 257 groups", "status")
-	// The counter began anew, so the alert missed a bug that the restart had cured.
+	// The counter was reset, so the alert missed a bug that the restart had cured.
 	metrics := scenario.Sh(t, "curl -fsS --noproxy '*' http://%s/metrics", good.Nodes()[0].HTTP)
 	if !regexp.MustCompile(`(?m)^eggsfs_node_bugs_total\S* ([2-9]|\d\d+)$`).MatchString(metrics) {
 		t.Error("eggsfs_node_bugs_total lacks the bug from before the restart")
