@@ -247,7 +247,8 @@ func (f *file) mayBeRefusedByName() bool {
 	case f.old.HasObject() && f.old.Place != manifest.Other, !objects.MayConcernName(f.putErr):
 		return false
 	case errors.Is(f.putErr, objects.ErrPassing):
-		return f.old.HasObject() || f.old != nil && f.old.Problem != ""
+		hasFailedBefore := f.old != nil && f.old.Problem != ""
+		return f.old.HasObject() || hasFailedBefore
 	}
 	return true
 }
