@@ -21,9 +21,9 @@ require (
 	github.com/klauspost/reedsolomon v1.15.0
 	github.com/lmittmann/tint v1.2.1
 	github.com/moby/sys/mountinfo v0.8.0
-	github.com/planetscale/vtprotobuf v0.6.1
+	github.com/planetscale/vtprotobuf v0.6.2
 	github.com/prometheus/client_golang v1.25.0
-	github.com/prometheus/procfs v0.22.0
+	github.com/prometheus/procfs v0.23.0
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.1.0
 	github.com/vbauerster/mpb/v8 v8.17.1
