@@ -81,6 +81,31 @@ func TestWalkLeasesAhead(t *testing.T) {
 	}
 }
 
+// TestWalkAfterPartialStat: a find in a Zarr array, after the kernel has asked for the attributes of some of the first
+// level. The window was spent on the rest of that level, which the walk enters last, and so did not grow.
+func TestWalkAfterPartialStat(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
+		setShards(t, c, eggs.Root, true)
+		top := mkdir(t, c, eggs.Root, "top")
+		makeLevels(t, c, top, 400, 1)
+		for _, known := range []int{0, 64, 256} {
+			walker := w.ClientWith(client.Options{Lease: true})
+			var ids []eggs.InodeID
+			for _, e := range listAsMount(t, walker, top)[:known] {
+				ids = append(ids, e.Target)
+			}
+			_, err := walker.StatMany(bg, ids)
+			must(t, err)
+			names := 0
+			n := queriesOf(w, func() { names = findBelow(t, walker, top) })
+			if t.Logf("after a stat of %d directories: %d queries", known, n); n > 50 || names != 800 {
+				t.Errorf("it finds %d names, and may take 50 queries", names)
+			}
+		}
+	})
+}
+
 // TestOthersLeaseLittleAhead: ls and Python's imports list directories too, but are no walks.
 func TestOthersLeaseLittleAhead(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
