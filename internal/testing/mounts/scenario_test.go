@@ -99,10 +99,11 @@ func TestSharing(t *testing.T) {
 	needs.Time(t)
 	all := maps.Clone(workloads)
 	all["mixed"] = newMixed
+	found := map[string][]uint64{"writers": {562725, 700115}}
 	for _, p := range protocols {
 		for _, name := range append(p.workloadNames(), "mixed") {
 			t.Run(fmt.Sprint(p, "/", name), func(t *testing.T) {
-				for s := range seed.Runs(t, 1) {
+				for s := range seed.Runs(t, 1, found[name]...) {
 					if history, err := runScenario(t, s, p.inMemory, all[name]); err != nil {
 						t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
 					}
