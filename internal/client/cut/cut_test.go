@@ -22,6 +22,9 @@ type cluster struct {
 	nodes [4]fakeNode // by id
 	flush time.Duration
 
+	elected time.Time     // until then no group has a leader
+	timeout time.Duration // of the client
+
 	mu      sync.Mutex
 	next    uint64
 	until   time.Time // of the pause
@@ -43,8 +46,14 @@ func newCluster(t *testing.T) *cluster {
 	return c
 }
 
-func (c *cluster) Context() context.Context                  { return c.ctx }
-func (c *cluster) Leader(*rpc.Map, eggs.GroupID) eggs.NodeID { return 1 }
+func (c *cluster) Context() context.Context { return c.ctx }
+
+func (c *cluster) Leader(*rpc.Map, eggs.GroupID) eggs.NodeID {
+	if time.Now().Before(c.elected) {
+		return 0
+	}
+	return 1
+}
 
 func (c *cluster) Map() *rpc.Map {
 	nodes := []*wire.RouteNode{{Id: 1, Alive: true}, {Id: 2, Alive: true}, {Id: 3, Alive: true}}
@@ -90,7 +99,7 @@ func (c *cluster) Stream(ctx context.Context, id eggs.NodeID, _ wire.Method, m w
 
 func (c *cluster) take() (*Cut, error) {
 	facts := &wire.Facts{Groups: []*wire.PutReplicas{{Group: 0, Voters: []uint64{1, 2, 3}}}}
-	return take(c.ctx, c, facts)
+	return take(c.ctx, c, facts, c.timeout)
 }
 
 // TestBusyCluster: a cut is taken although pinning needs several seconds and flushing a minute, and is never accepted
@@ -109,6 +118,24 @@ func TestBusyCluster(t *testing.T) {
 			}
 			if time.Now().Before(c.until) {
 				t.Errorf("pinning takes %v: transactions are still paused", delay)
+			}
+		})
+	}
+}
+
+// TestSlowElections: a cut waits for leaders as long as the client's timeout. It gave up after 21 s whatever that was,
+// and elections over a full link take longer.
+func TestSlowElections(t *testing.T) {
+	for timeout, works := range map[time.Duration]bool{30 * time.Second: false, 2 * time.Minute: true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, began := newCluster(t), time.Now()
+			c.elected, c.timeout = began.Add(time.Minute), timeout
+			cut, err := c.take()
+			if works {
+				require.NoError(t, err)
+				cut.Close()
+			} else if took := time.Since(began); eggs.KindOf(err) != eggs.Timeout || took < timeout {
+				t.Errorf("timeout %v: %v after %v", timeout, err, took)
 			}
 		})
 	}

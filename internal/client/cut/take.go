@@ -22,7 +22,8 @@ const (
 	allPauses    = 30 * time.Second
 	// hold is how long the coordinator pauses after one request, and so after a caller has died.
 	hold = time.Second
-	// tries bounds the attempts. The wait between them grows by retryPause each time.
+	// tries is how many attempts are made even after the client's timeout. The wait between them grows by retryPause
+	// each time, up to that number.
 	tries      = 20
 	retryPause = 100 * time.Millisecond
 	// rounds is how often one attempt asks for the groups whose leader has changed, roundPause apart.
@@ -55,16 +56,18 @@ type taker struct {
 func Take(ctx context.Context, c *client.Client) (taken *Cut, err error) {
 	facts, err := c.Facts(ctx)
 	if err == nil {
-		taken, err = take(ctx, c.Connection().RPC, facts)
+		taken, err = take(ctx, c.Connection().RPC, facts, c.Timeout())
 	}
 	return taken, rpc.Fail("Snapshot", 0, "", err)
 }
 
-// take is Take from some nodes. facts name the voters of each group.
-func take(ctx context.Context, nodes Nodes, facts *wire.Facts) (*Cut, error) {
+// take is Take from some nodes. facts name the voters of each group. Like any request, it waits for elections until
+// the timeout.
+func take(ctx context.Context, nodes Nodes, facts *wire.Facts, timeout time.Duration) (*Cut, error) {
 	t := &taker{nodes: nodes, facts: facts, unflushed: allGroups(), limit: firstPause}
 	var why error
-	for try := 0; try < tries && t.paused < allPauses; try++ {
+	began := time.Now()
+	for try := 0; (try < tries || time.Since(began) < timeout) && t.paused < allPauses; try++ {
 		before := t.paused
 		c, err := t.attempt(ctx)
 		if err == nil {
@@ -74,7 +77,7 @@ func take(ctx context.Context, nodes Nodes, facts *wire.Facts) (*Cut, error) {
 			return nil, err
 		}
 		// Transactions get at least as much time as they have lost.
-		if !backoff.Sleep(ctx, max(time.Duration(try+1)*retryPause, t.paused-before)) {
+		if !backoff.Sleep(ctx, max(time.Duration(min(try+1, tries))*retryPause, t.paused-before)) {
 			return nil, rpc.TimeoutError(ctx, false, why)
 		}
 	}
