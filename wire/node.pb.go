@@ -4320,7 +4320,7 @@ type KeepLeases struct {
 	Holder        uint64                 `protobuf:"fixed64,1,opt,name=holder,proto3" json:"holder,omitempty"`
 	Answered      []*Recall              `protobuf:"bytes,2,rep,name=answered,proto3" json:"answered,omitempty"`                        // group, term and number
 	OnlyAnswer    bool                   `protobuf:"varint,3,opt,name=only_answer,json=onlyAnswer,proto3" json:"only_answer,omitempty"` // do not renew leases
-	Release       bool                   `protobuf:"varint,4,opt,name=release,proto3" json:"release,omitempty"`                         // the holder trusts no lease any more. Nodes of 0.9 let its leases expire
+	Release       bool                   `protobuf:"varint,4,opt,name=release,proto3" json:"release,omitempty"`                         // the holder trusts no lease any more
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // releases has the newest protocol of each release, beginning with 0.0.
-var releases = []uint32{2, 6, 12, 17, 22, 25, 28, 29, 30, 31, 32}
+var releases = []uint32{2, 6, 12, 17, 22, 25, 28, 29, 30, 31, 32, 33}
 
 // ReleaseOf describes a protocol version for operators, who know the numbers of releases.
 func ReleaseOf(protocol uint32) string {
