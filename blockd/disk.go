@@ -67,7 +67,7 @@ const reloadAfter = time.Minute
 func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(level, text string)) *service {
 	setDefault(&dc.countsFrom, defaultCountsFrom)
 	s := &service{
-		config: dc, node: c.Node, report: report, id: dc.Want, lifetime: lifetime{ended: make(chan struct{})},
+		config: dc, node: c.Node, report: report, id: dc.Want, ended: make(chan struct{}),
 		unlinking: map[eggs.BlockID]int{}, unlinked: map[eggs.ShardID]bool{},
 		lost: map[eggs.BlockID]bool{}, queue: diskqueue.New(),
 		slots: newSlots(max(c.MaxRequests/2, 1)), // a disk that hangs must leave slots to the others

@@ -69,10 +69,10 @@ func runScript(t *testing.T, script string) string {
 	}
 	p.after = p.print
 	var out strings.Builder
-	for _, block := range strings.Split(strings.TrimSpace(script), "\n\n") {
+	for block := range strings.SplitSeq(strings.TrimSpace(script), "\n\n") {
 		commands, _, _ := strings.Cut(block, "\n----")
 		p.out.Reset()
-		for _, line := range strings.Split(commands, "\n") {
+		for line := range strings.SplitSeq(commands, "\n") {
 			if line != "" && line[0] != '#' {
 				p.command(strings.Fields(line))
 			}
@@ -323,7 +323,7 @@ func (p *scriptRunner) send(r *wire.CdcRequest) *wire.CdcReply {
 // list prints all that there is.
 func (p *scriptRunner) list() {
 	p.quiesce()
-	for _, line := range strings.Split(strings.TrimSpace(p.model.dump()), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(p.model.dump()), "\n") {
 		words := strings.Fields(line)
 		for i, word := range words {
 			id, name, _ := strings.Cut(word, "/")

@@ -207,7 +207,7 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	c.policy.addNew(eggs.InodeID(reply.Id), dir, volume)
 	a := Attr{
 		ID: eggs.InodeID(reply.Id), Mode: p.Mode, UID: o.UID, GID: p.GID, Xattrs: p.ACLs,
-		Mtime: t, Atime: t, Ctime: t, Owner: dir, Links: 2, VolumeAttr: VolumeAttr{Volume: volume},
+		Mtime: t, Atime: t, Ctime: t, Owner: dir, Links: 2, Volume: volume,
 	}
 	c.policy.parents.add(a.ID, parentDirOf(&a), t)
 	if o.Mtime != 0 {
@@ -335,7 +335,7 @@ func (c *Client) Symlink(ctx context.Context, dir eggs.InodeID, name, target str
 	t := eggs.Time(made.Time)
 	a := Attr{
 		ID: eggs.InodeID(made.Id), Mode: 0o777, UID: o.UID, GID: p.GID,
-		Size: int64(len(target)), Mtime: t, Atime: t, Ctime: t, Symlink: target, VolumeAttr: VolumeAttr{Volume: volume},
+		Size: int64(len(target)), Mtime: t, Atime: t, Ctime: t, Symlink: target, Volume: volume,
 	}
 	if o.Mtime != 0 {
 		a.Mtime = o.Mtime

@@ -47,8 +47,8 @@ func TestJoin(t *testing.T) {
 	dir := memcluster.Mkdir(t, c, eggs.Root, "d")
 	all, want := parts(t, c, dir, 100, 5<<20, 1, 40<<20, 70_000, 0, 3)
 	o := client.JoinOptions{
-		CreateOptions: client.CreateOptions{Mode: 0o640, UID: 3, GID: 4, Mtime: 5},
-		Xattrs:        func(id eggs.InodeID) map[string][]byte { return map[string][]byte{"user.id": []byte(id.String())} },
+		Mode: 0o640, UID: 3, GID: 4, Mtime: 5,
+		Xattrs: func(id eggs.InodeID) map[string][]byte { return map[string][]byte{"user.id": []byte(id.String())} },
 	}
 	a, err := c.Join(bg, dir, "whole", all, o)
 	must(t, err)

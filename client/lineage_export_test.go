@@ -7,5 +7,5 @@ import (
 
 // LineageXattr returns the hidden attribute that a version stores.
 func LineageXattr(id eggs.InodeID, s Succession) (name string, value []byte) {
-	return fileattr.Lineage, (&transientFile{fileState: fileState{id: id, succession: s}}).lineageValue()
+	return fileattr.Lineage, (&transientFile{id: id, succession: s}).lineageValue()
 }

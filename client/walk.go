@@ -78,7 +78,7 @@ type stepLookup func(steps []pathStep, name string) (Entry, error)
 
 // walkBy is walkSteps for lookups that depend on the path. The first step has only the root's ID.
 func walkBy(root eggs.InodeID, path string, allowMissing bool, lookup stepLookup) ([]pathStep, error) {
-	steps := []pathStep{{Attr: Attr{ID: root}}}
+	steps := []pathStep{{ID: root}}
 	todo := strings.Split(path, "/")
 	links := 0
 	for len(todo) > 0 {

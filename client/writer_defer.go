@@ -91,7 +91,7 @@ func (w *writer) handOver(name string) *pendingFile {
 	}
 	w.attrs.freezeTimes()
 	w.attrs.linked(eggs.TimeOf(time.Now()))
-	w.pending = &pendingFile{transientFile: transientFile{c: w.c, fileState: w.fileState}}
+	w.pending = &pendingFile{c: w.c, fileState: w.fileState}
 	w.content.takeBuffer()
 	w.ended, w.claim, w.content.unattached, w.content.counted = true, nil, nil, false
 	return w.pending

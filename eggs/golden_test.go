@@ -89,7 +89,7 @@ func TestGoldenNames(t *testing.T) {
 func TestGoldenKinds(t *testing.T) {
 	var b bytes.Buffer
 	seen := map[string]Kind{}
-	for k := Kind(0); k < Kinds; k++ {
+	for k := range Kind(Kinds) {
 		name := k.String()
 		if name == "" || k != Other && name == Other.String() {
 			t.Errorf("kind %d has no name", k)

@@ -12,7 +12,7 @@ import (
 
 // A kind without an errno would reach programs as success.
 func TestEveryKindHasAnErrno(t *testing.T) {
-	for k := eggs.Kind(0); k < eggs.Kinds; k++ {
+	for k := range eggs.Kind(eggs.Kinds) {
 		if errnos[k] == 0 {
 			t.Errorf("kind %d (%v) has no errno", k, k)
 		}

@@ -55,7 +55,7 @@ func (f *fileSystem) keepName(in *gofuse.InHeader, name string, err error, out *
 
 // repeatLookup returns the node and the type that the kernel has for a name, or node 0. It counts as a lookup.
 func (f *fileSystem) repeatLookup(in *gofuse.InHeader, name string, err error) gofuse.EntryOut {
-	e := gofuse.EntryOut{Generation: 1, Attr: gofuse.Attr{Nlink: 1}}
+	e := gofuse.EntryOut{Generation: 1, Nlink: 1}
 	a := f.repeatPastName(in, name, err)
 	if a.node != 0 || f.isPast(in.NodeId) {
 		e.NodeId, e.Ino, e.Mode = a.node, a.ino, a.mode&syscall.S_IFMT

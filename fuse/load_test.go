@@ -48,7 +48,7 @@ func TestUserOfWritebackAndLock(t *testing.T) {
 	if who := k.loadKey(&gofuse.InHeader{NodeId: out.NodeId}, transfers(out.Fh)).Actor; who.UID != 1201 {
 		t.Errorf("writeback counts for %+v", who)
 	}
-	msync, o := gofuse.InHeader{Caller: gofuse.Caller{Pid: user.Pid}}, transfers(out.Fh)
+	msync, o := gofuse.InHeader{Pid: user.Pid}, transfers(out.Fh)
 	o.writesBack = out.NodeId
 	if who := k.loadKey(&msync, o).Actor; who.UID != 1201 {
 		t.Errorf("the writeback of msync(2) counts for %+v", who)

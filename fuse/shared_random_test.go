@@ -109,7 +109,7 @@ func (c *sharedCluster) check(w sharedWorkload, seed uint64) {
 	if failure == "" {
 		return
 	}
-	for i := len(steps) - 1; i >= 0; i-- {
+	for i := range slices.Backward(steps) {
 		fewer := slices.Delete(slices.Clone(steps), i, i+1)
 		if shorter := c.run(w, seed, fewer); shorter != "" {
 			steps, failure = fewer, shorter

@@ -330,7 +330,7 @@ func (a *args) num(key string, otherwise uint64) uint64 {
 }
 
 func (a *args) list(key string) (out []uint64) {
-	for _, w := range strings.Split(a.keys[key], ",") {
+	for w := range strings.SplitSeq(a.keys[key], ",") {
 		if w == "" {
 			continue
 		}

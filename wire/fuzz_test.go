@@ -26,7 +26,7 @@ func seedFrames(f *testing.F) {
 	f.Add(bytes.Join([][]byte{hello, request[:20]}, nil))
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"))
 	f.Add(frame(1<<32-1, byte(frameRequest), ""))
-	for k := byte(0); k < byte(frameTypes)+1; k++ {
+	for k := range byte(frameTypes) + 1 {
 		f.Add(append(bytes.Clone(hello), frame(12, k, "")...))
 	}
 }
@@ -89,7 +89,7 @@ func FuzzServer(f *testing.F) {
 
 func FuzzClient(f *testing.F) {
 	hello, _ := appendFrame(nil, header{kind: frameHello}, nil, NewHello(testCluster, testNode, "fuzz"))
-	for k := byte(0); k < byte(frameTypes)+1; k++ {
+	for k := range byte(frameTypes) + 1 {
 		f.Add(append(bytes.Clone(hello), frame(12, k, "")...))
 		f.Add(append(bytes.Clone(hello), frame(14, k, "\xff\xff")...))
 	}

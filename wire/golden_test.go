@@ -284,7 +284,7 @@ func TestGoldenFrames(t *testing.T) {
 	f, err = appendFrame(nil, header{kind: frameRequest, flags: flagDeadline, method: MethodCdc, id: 0x0102030405060708},
 		[]byte{0xE8, 3, 0, 0}, &Event{Time: 1})
 	add("request-with-deadline", f, err)
-	for k := frameVoid; k < frameTypes; k++ {
+	for k := range frameTypes {
 		f, err = appendFrame(nil, header{kind: k, method: MethodPing, id: 7}, nil, nil)
 		add(fmt.Sprintf("empty-%d", k), f, err)
 	}

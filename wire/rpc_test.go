@@ -118,9 +118,7 @@ func benchShard(b *testing.B, callers int) {
 	b.ResetTimer()
 	var wg sync.WaitGroup
 	for i := range callers {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			for n := i; n < b.N; n += callers {
 				resp := ShardReply{}
 				if err := c.Call(ctx, MethodShard, req, &resp); err != nil {
@@ -128,7 +126,7 @@ func benchShard(b *testing.B, callers int) {
 					return
 				}
 			}
-		}()
+		})
 	}
 	wg.Wait()
 }

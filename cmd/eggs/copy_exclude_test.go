@@ -18,7 +18,7 @@ import (
 // localTree makes a directory with files.
 func localTree(t *testing.T, files string) string {
 	top := t.TempDir()
-	for _, name := range strings.Fields(files) {
+	for name := range strings.FieldsSeq(files) {
 		name = filepath.Join(top, name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
 		require.NoError(t, os.WriteFile(name, nil, 0o644))

@@ -230,7 +230,7 @@ func TestRelativePathsWithConfinedKey(t *testing.T) {
 	s := newMountScript(t)
 	s.run(cli.ExitOK, "volume make /home/ann")
 	s.run(cli.ExitOK, "mkdir /home/ann/d /home/d")
-	t.Chdir(s.mount(fuse.Config{Semantics: fuse.Semantics{CrossVolumes: true}}))
+	t.Chdir(s.mount(fuse.Config{CrossVolumes: true}))
 	ann := s.commandScript
 	ann.flags = []string{"--cluster", s.flags[1], "--key-file", s.w.ConfinedKeyFile(s.attr("/home/ann").ID)}
 	ann.run(cli.ExitOK, "mkdir ann/d/new")

@@ -54,7 +54,7 @@ func TestUnfinishedVersions(t *testing.T) {
 		if strings.HasSuffix(x.want, "\n") {
 			found = out == x.want
 		} else {
-			for _, word := range strings.Fields(x.want) {
+			for word := range strings.FieldsSeq(x.want) {
 				_, after, ok := strings.Cut(rest, word)
 				rest, found = after, found && ok
 			}

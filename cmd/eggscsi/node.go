@@ -72,10 +72,10 @@ func (f *nodeFlags) serve(ctx context.Context, log *slog.Logger) error {
 	if program, err = node.InstallProgram(program, filepath.Join(f.stateDir, "programs")); err != nil {
 		return err
 	}
-	service := &node.Service{Config: node.Config{
+	service := &node.Service{
 		NodeID: f.nodeID, Cluster: strings.Join(addrs, ","), Program: program, Mounter: mounter.NewClient(f.stateDir),
 		ClusterDir: filepath.Join(f.stateDir, "clusters"), Logger: log,
-	}}
+	}
 	server := plugin.NewServer(log)
 	csi.RegisterIdentityServer(server, plugin.Identity{Ready: service.Ready})
 	csi.RegisterNodeServer(server, service)

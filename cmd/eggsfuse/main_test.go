@@ -136,7 +136,7 @@ func eggsfuse(t *testing.T, as, name string, args ...string) (int, string) {
 
 func mounted(dir string) (string, bool) {
 	text, _ := os.ReadFile("/proc/mounts")
-	for _, line := range strings.Split(string(text), "\n") {
+	for line := range strings.SplitSeq(string(text), "\n") {
 		if w := strings.Fields(line); len(w) > 3 && w[1] == dir && w[2] == fuse.FSType {
 			return w[0] + " " + w[3], true
 		}

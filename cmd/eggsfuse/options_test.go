@@ -40,7 +40,7 @@ func TestOptions(t *testing.T) {
 		{[]string{"--read-only", "h", "/m", "-o", "rw,noexec"}, fuse.Config{ReadOnly: true, NoExec: true}},
 		{
 			[]string{"-o", "nosymfollow,noacl,user_xattr,_netdev,x-a=b,comment=c", "h", "/m"},
-			fuse.Config{NoSymFollow: true, Semantics: fuse.Semantics{NoACL: true}},
+			fuse.Config{NoSymFollow: true, NoACL: true},
 		},
 		{
 			[]string{"h", "/m", "-o", `rw,context="a:b:c0,c1",ro,dev,suid`},

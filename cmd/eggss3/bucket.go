@@ -73,8 +73,7 @@ condition key, which an earlier release has accepted: in JSON as unsupported_in_
 
 // plain converts an S3 error, whose text is XML, into a message.
 func plain(err error) error {
-	var e s3err.APIError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[s3err.APIError](err); ok {
 		return errors.New(e.Description)
 	}
 	return err

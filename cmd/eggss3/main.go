@@ -52,8 +52,7 @@ func report(err error) int {
 		return exitOK
 	}
 	fmt.Fprintln(display.Stderr, "eggss3:", withAdvice(err))
-	var usage usageError
-	if errors.As(err, &usage) {
+	if _, ok := errors.AsType[usageError](err); ok {
 		fmt.Fprintln(display.Stderr, "Try 'eggss3 --help'.")
 		return exitUsage
 	}

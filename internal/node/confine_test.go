@@ -167,10 +167,10 @@ func newConfinedTest(t *testing.T) *confinedTest {
 			x.tenant, x.who = c, key.Holder()
 			continue
 		}
-		for _, name := range strings.Fields("removed file deleted symlink open dirty scratch ended leased lease") {
+		for name := range strings.FieldsSeq("removed file deleted symlink open dirty scratch ended leased lease") {
 			f.value(name)
 		}
-		for _, name := range strings.Fields("root dir other anchor file symlink") {
+		for name := range strings.FieldsSeq("root dir other anchor file symlink") {
 			x.leased.Store(f.id(name), true)
 		}
 		f.verbs("register{id{$registration} delegation:WANT}")
@@ -233,7 +233,7 @@ func (x *confinedTest) foreignState() (all []string) {
 
 func clearFields(reply proto.Message, names string) {
 	eachMessage(reply.ProtoReflect(), func(m protoreflect.Message) {
-		for _, name := range strings.Fields(names) {
+		for name := range strings.FieldsSeq(names) {
 			if f := m.Descriptor().Fields().ByName(protoreflect.Name(name)); f != nil {
 				m.Clear(f)
 			}

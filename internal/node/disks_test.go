@@ -152,9 +152,9 @@ func TestSpaceIsCountedOnce(t *testing.T) {
 	})
 	view := &gossip.View{Nodes: []gossip.NodeView{
 		{NodeInfo: mine, State: gossip.Alive},
-		{NodeInfo: gossip.NodeInfo{ID: 2, Disks: []gossip.DiskInfo{{Volume: 1}, {}}}, State: gossip.Alive},
-		{NodeInfo: gossip.NodeInfo{ID: 3, Disks: mine.Disks}, State: gossip.Alive},
-		{NodeInfo: gossip.NodeInfo{ID: 4, Disks: mine.Disks}, State: gossip.Dead},
+		{ID: 2, Disks: []gossip.DiskInfo{{Volume: 1}, {}}, State: gossip.Alive},
+		{ID: 3, Disks: mine.Disks, State: gossip.Alive},
+		{ID: 4, Disks: mine.Disks, State: gossip.Dead},
 	}}
 	shareSpace(n.blocks, n.id, view, &wire.Facts{Disks: []*wire.DiskFact{{Id: uint64(mine.Disks[1].ID), Retired: true}}})
 	got := n.nodeInfo().Disks

@@ -21,9 +21,9 @@ import (
 func madeUpCluster(rng *rand.Rand, nodes int) routeSources {
 	in := routeSources{cluster: 1, key: "0123456789abcdef", view: &gossip.View{}, facts: &wire.Facts{Version: 1}}
 	for i := range nodes {
-		nv := gossip.NodeView{NodeInfo: gossip.NodeInfo{
+		nv := gossip.NodeView{
 			ID: eggs.NodeID(i + 1), Addr: fmt.Sprintf("10.0.%d.%d:3447", i/250, i%250), Domain: fmt.Sprint("rack", i/20),
-		}}
+		}
 		in.facts.Nodes = append(in.facts.Nodes, &wire.NodeFact{Id: uint64(nv.ID), Address: nv.Addr, Domain: nv.Domain})
 		for range 40 {
 			d := gossip.DiskInfo{ID: eggs.DiskID(rng.Uint64()), Capacity: 20e12, Free: rng.Uint64N(20e12), Writable: true}

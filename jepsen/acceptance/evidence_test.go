@@ -56,7 +56,7 @@ func TestEvidence(t *testing.T) {
 				id := uint64(10 * (i + 1))
 				run.outages = append(run.outages, outage{Subject: nodeSubject(node), Begin: at(100), End: at(400), Restarted: 1})
 				results = append(results, result{
-					file: file{Time: at(99), Blocks: []uint64{id}}, state: report.Intact, blocks: []block{{id, st.Nodes[i].Disks[0].Id}},
+					Time: at(99), Blocks: []uint64{id}, state: report.Intact, blocks: []block{{id, st.Nodes[i].Disks[0].Id}},
 				})
 			}
 			c.change(run, &run.outages[1], &results[1])
@@ -75,7 +75,7 @@ func TestEvidence(t *testing.T) {
 		})
 	}
 	run := &contents{outages: []outage{{Subject: nodeSubject(a), Begin: at(100), Restarted: 1}}}
-	good := result{file: file{Time: at(95), Blocks: []uint64{10}}, state: report.Intact, blocks: []block{{10, flash}}}
+	good := result{Time: at(95), Blocks: []uint64{10}, state: report.Intact, blocks: []block{{10, flash}}}
 	for _, unchecked := range []result{{state: report.Lost, absent: true}, {state: report.Unverified}} {
 		if d := run.disks(st, []result{good, unchecked})[0]; d.State != report.NotTested || d.Evidence != 1 {
 			t.Errorf("beside the file %+v, the disk is %+v", unchecked, d)

@@ -51,7 +51,7 @@ func Prepare(ctx context.Context, o Options) (_ *Run, err error) {
 			return nil, fmt.Errorf("--fault-command: %w", err)
 		}
 	}
-	r := &Run{session: session{o: o, dir: path.Join(o.Dir, name)}}
+	r := &Run{o: o, dir: path.Join(o.Dir, name)}
 	if err := r.connect(ctx); err != nil {
 		return nil, err
 	}
@@ -64,16 +64,17 @@ func Prepare(ctx context.Context, o Options) (_ *Run, err error) {
 
 // Plan says what the run will do.
 func (r *Run) Plan() string {
-	text := fmt.Sprintf("For %s, this writes at most %s of files to the new directory %s.\n"+
+	var text strings.Builder
+	fmt.Fprintf(&text, "For %s, this writes at most %s of files to the new directory %s.\n"+
 		"The ledger and the report go to %s.\n", r.o.Time, size(r.o.Space), r.dir, r.o.Out)
 	if r.o.FaultCommand != "" {
-		text += fmt.Sprintf("It calls %s to stop and start these nodes in turn:", r.o.FaultCommand)
+		fmt.Fprintf(&text, "It calls %s to stop and start these nodes in turn:", r.o.FaultCommand)
 		for _, n := range r.nodes {
-			text += " " + n.address
+			text.WriteString(" " + n.address)
 		}
-		text += "\n"
+		text.WriteString("\n")
 	}
-	return text
+	return text.String()
 }
 
 // checkOutput returns the absolute path of an output directory that is new or empty, so that no ledger is replaced.

@@ -12,7 +12,7 @@ import (
 
 // TestDiskTable: a cost is compared with its target, and work that a cache has answered is a failure, not a record.
 func TestDiskTable(t *testing.T) {
-	e := &env{build: build{rep: &Report{}}}
+	e := &env{rep: &Report{}}
 	r := &diskRun{diskSystem: e.diskSystems()[0], e: e}
 	r.reportCost("read_8_streams_ms_per_mib", 500, slowdisk.Counters{Busy: 6})
 	r.reportCost("read_1_stream_ms_per_mib", 500, slowdisk.Counters{})

@@ -95,7 +95,7 @@ func TestFeatureRequests(t *testing.T) {
 	for _, source := range sources {
 		programs.DependOn(t, source)
 	}
-	e := &env{build: build{programs: bin}, bin: bin, dir: t.TempDir()}
+	e := &env{programs: bin, bin: bin, dir: t.TempDir()}
 	defer e.Close()
 	// With one node no election makes clients repeat their requests.
 	e.plan = featurePlan{shape: "wide", nodes: 1}

@@ -51,7 +51,7 @@ func TestTree(t *testing.T) {
 // measured a second time. A file system that loses files, or changes them, gets no time but a row that says so.
 func TestJobs(t *testing.T) {
 	needs.Time(t)
-	e := &env{build: build{rep: &Report{}}, dir: t.TempDir(), short: true, trials: 2, begin: time.Now()}
+	e := &env{rep: &Report{}, dir: t.TempDir(), short: true, trials: 2, begin: time.Now()}
 	r, err := e.plain(t.Context())
 	require.NoError(t, err)
 	defer r.end()
@@ -122,7 +122,7 @@ func TestMissingPeer(t *testing.T) {
 	t.Setenv("PATH", dir)
 	t.Setenv("BENCH_WEED", "")
 	t.Setenv("BENCH_JUICEFS", filepath.Join(dir, "none"))
-	e := &env{build: build{rep: &Report{}}}
+	e := &env{rep: &Report{}}
 	for _, h := range e.hosts() {
 		want := map[string]string{"seaweedfs": "weed is not installed", "juicefs": "BENCH_JUICEFS: ", "writeback": "BENCH_JUICEFS: "}[h.system]
 		if want == "" {
@@ -147,7 +147,7 @@ func TestMissingPeer(t *testing.T) {
 
 // TestDatasetFiles: each size gets its rows, and a file system that returns other bytes gets no rate.
 func TestDatasetFiles(t *testing.T) {
-	e := &env{build: build{rep: &Report{}}, dir: t.TempDir(), short: true, trials: 1, begin: time.Now()}
+	e := &env{rep: &Report{}, dir: t.TempDir(), short: true, trials: 1, begin: time.Now()}
 	s := system{name: "plain", dir: e.dir, pids: func() []int { return nil }}
 	e.datasetFiles(t.Context(), "p", &s, fileSets[0], 8, func() error { return nil })
 	e.datasetFiles(t.Context(), "p", &s, fileSets[0], 1, func() error {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
-	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
 // loopback returns what mounts go-fuse's loopback, which passes all calls on to a directory and syncs nothing. The
@@ -54,7 +53,7 @@ func serveLoopback(keep, under, dir string) error {
 	}
 	server, err := fs.Mount(dir, root, &fs.Options{
 		AttrTimeout: &d, EntryTimeout: &d, NullPermissions: true,
-		MountOptions: fuse.MountOptions{FsName: under, Name: "loopback"},
+		FsName: under, Name: "loopback",
 	})
 	if err != nil {
 		return fmt.Errorf("loopback at %s: %w", dir, err)

@@ -11,7 +11,7 @@ import (
 
 // TestLinkTable: systems stand side by side, and a cell shows a missed target or a failure.
 func TestLinkTable(t *testing.T) {
-	e := &env{build: build{rep: &Report{}}}
+	e := &env{rep: &Report{}}
 	job := linkJob{"read", "read", "read", randomFiles("f", 1, 1_000_000)}
 	for i, err := range []error{nil, nil, errors.New("no\nspace")} {
 		linkRun{contender: e.contenders()[i], e: e, shape: farLink}.report(job, time.Second, 1_050_000, err)

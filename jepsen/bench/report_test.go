@@ -156,7 +156,7 @@ func TestMeets(t *testing.T) {
 // TestRows: a worker's results become rows in the units that targets are in, and a part of a job that was not
 // measured becomes a row that says so.
 func TestRows(t *testing.T) {
-	e := &env{build: build{rep: &Report{}}}
+	e := &env{rep: &Report{}}
 	s := system{name: "mount", label: "mount:", dir: "mnt", daemon: 7}
 	j := job{part: "p", variant: "large.1", label: "1 stream"}
 	for _, rate := range []float64{100, 300, 200} {
@@ -208,7 +208,7 @@ func TestTargetsHaveRows(t *testing.T) {
 
 // TestFailedWorker: a worker that cannot run gives failed rows, not an end of the run.
 func TestFailedWorker(t *testing.T) {
-	e := &env{build: build{rep: &Report{}}, bin: t.TempDir(), begin: time.Now()}
+	e := &env{rep: &Report{}, bin: t.TempDir(), begin: time.Now()}
 	s := system{name: "mount", label: "mount:", pids: func() []int { return []int{1, 2} }}
 	e.run(t.Context(), s, job{part: "p", variant: "1k.1", label: "x", only: []string{"create", "stat"}})
 	e.rep.evaluate(targets)

@@ -278,7 +278,7 @@ func (g *group) s3(program string, args func(addr string) []string) (*gateway, e
 		pids = append(pids, d.Process.Pid)
 	}
 	return &gateway{
-		system: system{name: g.name, label: g.label, pids: func() []int { return pids }, daemon: pids[len(pids)-1]},
-		url:    "http://" + addr, end: g.end,
+		name: g.name, label: g.label, pids: func() []int { return pids }, daemon: pids[len(pids)-1],
+		url: "http://" + addr, end: g.end,
 	}, nil
 }

@@ -22,7 +22,7 @@ func TestShared(t *testing.T) {
 	one, apart := mount(), mount()
 	require.NoError(t, os.Mkdir(apart.dir+"/shared", 0o755))
 	for failure, mounts := range map[string][2]system{"": {one, one}, "no such file": {mount(), apart}} {
-		e := &env{build: build{rep: &Report{}}, short: true, begin: time.Now()}
+		e := &env{rep: &Report{}, short: true, begin: time.Now()}
 		require.NoError(t, e.sharedOn(t.Context(), "p", mounts))
 		for _, phase := range sharedPhases {
 			row, fails := e.rep.find("plain.shared."+phase.action), failure != "" && phase.action != "create"

@@ -298,7 +298,7 @@ func (h *linkHistory) checkLocks(check string) Verdict {
 	holds := map[string][]hold{} // by lock
 	for _, op := range h.ops {
 		if op.Op == "link" && op.Outcome != history.Fail {
-			x := hold{op, &linkOp{Event: history.Event{Begin: never}}}
+			x := hold{op, &linkOp{Begin: never}}
 			for _, u := range op.file.ops {
 				if u.Op == "unlink" && u.Name == op.To && u.Outcome != history.Fail {
 					x.release = u

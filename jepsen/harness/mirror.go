@@ -37,7 +37,7 @@ type mirrorRun struct {
 // of the options. The seed also chooses the circumstances of the promotion, and whether a failback follows.
 func RunMirror(ctx context.Context, o Options) (_ *report.Report, err error) {
 	nothing := func() error { return nil }
-	m := &mirrorRun{run: run{o: o}, rng: rand.New(rand.NewPCG(o.Seed, 0)), stopWriters: nothing, stopWatching: nothing}
+	m := &mirrorRun{o: o, rng: rand.New(rand.NewPCG(o.Seed, 0)), stopWriters: nothing, stopWatching: nothing}
 	m.o.Nemeses = slices.Sorted(maps.Keys(mirrorFaults))
 	if err := m.check(); err != nil {
 		return nil, err

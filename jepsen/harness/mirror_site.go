@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -146,7 +147,7 @@ func (m *mirrorRun) startSites(ctx context.Context, data string) error {
 			return err
 		}
 		m.sites = append(m.sites, &site{
-			Site: workload.Site{Path: mirrorVolume, Recorder: m.rec, Seed: m.o.Seed, Pace: m.o.Pace}, cluster: c,
+			Path: mirrorVolume, Recorder: m.rec, Seed: m.o.Seed, Pace: m.o.Pace, cluster: c,
 		})
 		cfg.Beside = c
 	}
@@ -165,11 +166,11 @@ func (m *mirrorRun) closeSites(data string) {
 	for _, c := range m.commands {
 		c.kill()
 	}
-	for i := len(m.sites) - 1; i >= 0; i-- {
-		if c := m.sites[i].Client; c != nil {
+	for _, site := range slices.Backward(m.sites) {
+		if c := site.Client; c != nil {
 			_ = c.Close()
 		}
-		m.sites[i].cluster.Close()
+		site.cluster.Close()
 	}
 	if m.rep.Passed && !m.o.Keep {
 		_ = os.RemoveAll(data)

@@ -61,11 +61,9 @@ func (m *FS) mount() error {
 	server, err := fs.Mount(m.dir, m.root, &fs.Options{
 		AttrTimeout: &hour, EntryTimeout: &hour,
 		RootStableAttr: &fs.StableAttr{Ino: m.t.root.id, Mode: syscall.S_IFDIR},
-		MountOptions: fuse.MountOptions{
-			DisableSplice: true, // a pipe is too small for the largest reads, and the library logs each
-			FsName:        m.name, Name: "lossy", DirectMount: true, AllowOther: true,
-			MaxWrite: maxWrite, MaxBackground: 64,
-		},
+		DisableSplice:  true, // a pipe is too small for the largest reads, and the library logs each
+		FsName:         m.name, Name: "lossy", DirectMount: true, AllowOther: true,
+		MaxWrite: maxWrite, MaxBackground: 64,
 	})
 	if err != nil {
 		return fmt.Errorf("lossy: mount at %s: %w", m.dir, err)

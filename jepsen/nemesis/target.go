@@ -99,11 +99,11 @@ func (t *Target) leader(g eggs.GroupID) (*cluster.Node, error) {
 }
 
 func names(nodes []*cluster.Node) string {
-	s := ""
+	var all []string
 	for _, n := range nodes {
-		s += " " + n.Name()
+		all = append(all, n.Name())
 	}
-	return s[min(1, len(s)):]
+	return strings.Join(all, " ")
 }
 
 // Start starts nodes and waits until they are ready: only then is a fault healed. A node that another fault keeps

@@ -23,11 +23,11 @@ func Sweep() error {
 	if err != nil {
 		return err
 	}
-	for _, line := range strings.Split(list, "\n") {
+	for line := range strings.SplitSeq(list, "\n") {
 		name, _, _ := strings.Cut(line, " ")
 		if m := ownNamespace.FindStringSubmatch(name); m != nil && dead(m[1]) {
 			pids, _ := run("", "ip", "netns", "pids", name)
-			for _, p := range strings.Fields(pids) {
+			for p := range strings.FieldsSeq(pids) {
 				if pid, err := strconv.Atoi(p); err == nil && pid > 1 {
 					_ = syscall.Kill(pid, syscall.SIGKILL)
 				}

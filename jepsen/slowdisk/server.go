@@ -149,11 +149,9 @@ func mountImages(dir string, images []*image) error {
 	root := &fs.Inode{}
 	_, err = fs.Mount(fmt.Sprint("/dev/fd/", fd), root, &fs.Options{
 		EntryTimeout: new(time.Hour), AttrTimeout: new(time.Hour),
-		MountOptions: fuse.MountOptions{
-			DisableXAttrs: true, MaxWrite: maxRequest,
-			// Without these the kernel would keep the queue to itself, and the drive could not reorder it.
-			ExtraCapabilities: fuse.CAP_ASYNC_DIO, MaxBackground: 256 * len(images),
-		},
+		DisableXAttrs: true, MaxWrite: maxRequest,
+		// Without these the kernel would keep the queue to itself, and the drive could not reorder it.
+		ExtraCapabilities: fuse.CAP_ASYNC_DIO, MaxBackground: 256 * len(images),
 		OnAdd: func(ctx context.Context) {
 			for i, m := range images {
 				root.AddChild(imageName(os.Getpid(), i), root.NewPersistentInode(ctx, m, fs.StableAttr{}), false)

@@ -22,19 +22,19 @@ import (
 // Python with the package filelock, git, tail and eggss3.
 func Sharing() []Workload {
 	return []Workload{
-		&updates{shared: shared{name: "sqlite"}, file: "db", changeable: true, readers: true, evicted: "EIO"},
-		&updates{shared: shared{name: "wal"}, file: "db", changeable: true, readers: true, evicted: "EIO SIGBUS"},
-		&updates{shared: shared{name: "filelock"}, file: "counter", evicted: "EIO"},
-		&updates{shared: shared{name: "flock"}, file: "counter", changeable: true, evicted: "EIO"},
-		&updates{shared: shared{name: "excl"}, file: "counter", lockFiles: true, evicted: "EEXIST"},
-		&updates{shared: shared{name: "git"}, file: "repo.git", optimistic: true, lockFiles: true, evicted: "EIO"},
+		&updates{name: "sqlite", file: "db", changeable: true, readers: true, evicted: "EIO"},
+		&updates{name: "wal", file: "db", changeable: true, readers: true, evicted: "EIO SIGBUS"},
+		&updates{name: "filelock", file: "counter", evicted: "EIO"},
+		&updates{name: "flock", file: "counter", changeable: true, evicted: "EIO"},
+		&updates{name: "excl", file: "counter", lockFiles: true, evicted: "EEXIST"},
+		&updates{name: "git", file: "repo.git", optimistic: true, lockFiles: true, evicted: "EIO"},
 		&ranks{shared{name: "ranks"}},
-		&slots{shared: shared{name: "slots"}},
+		&slots{name: "slots"},
 		&overwrite{shared{name: "overwrite"}},
-		&tail{shared: shared{name: "tail"}},
-		&quota{shared: shared{name: "quota"}},
-		&rmdir{shared: shared{name: "rmdir"}},
-		&prune{shared: shared{name: "prune"}},
+		&tail{name: "tail"},
+		&quota{name: "quota"},
+		&rmdir{name: "rmdir"},
+		&prune{name: "prune"},
 	}
 }
 
@@ -263,7 +263,7 @@ func unfinishedLines(ctx context.Context, c *client.Client, dir eggs.InodeID, na
 		if err != nil {
 			return nil, err
 		}
-		for _, text := range strings.Fields(string(b)) {
+		for text := range strings.FieldsSeq(string(b)) {
 			if line, err := strconv.ParseUint(text, 10, 64); err == nil {
 				lines = append(lines, line)
 			}

@@ -102,7 +102,7 @@ func All() []Workload {
 // Known are the workloads of All, datasets, copies, hardlinks, snapshots, streams, and those of Sharing.
 func Known() []Workload {
 	others := []Workload{
-		&datasets{}, &copies{}, &hardLinks{}, &snapshots{shared: shared{name: "snapshots"}}, &streams{},
+		&datasets{}, &copies{}, &hardLinks{}, &snapshots{name: "snapshots"}, &streams{},
 	}
 	return slices.Concat(All(), others, Sharing())
 }

@@ -309,7 +309,7 @@ func TestManyRecords(t *testing.T) { inBubble(t, testManyRecords) }
 func testManyRecords(t *testing.T, f *fixture) {
 	n := seed.Sample(t, 50, wire.MaxVolumes)
 	for i := range n {
-		r := record{Format: recordFormat, State: ready, request: request{Name: fmt.Sprint("v", i), Capacity: 1}}
+		r := record{Format: recordFormat, State: ready, Name: fmt.Sprint("v", i), Capacity: 1}
 		if i == n/2 {
 			r.State = creating
 		}

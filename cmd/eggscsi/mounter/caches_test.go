@@ -13,7 +13,7 @@ import (
 
 // TestPruneKeepsForeignDirs: any directory in --cache-dir with a name of 24 hexadecimal digits was deleted.
 func TestPruneKeepsForeignDirs(t *testing.T) {
-	s := &Server{Config: Config{CacheDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
+	s := &Server{CacheDir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}
 	cache := filepath.Join(s.CacheDir, strings.Repeat("a", 24), eggs.ClusterID(1).String())
 	foreign := filepath.Join(s.CacheDir, strings.Repeat("b", 24), "results")
 	require.NoError(t, os.MkdirAll(cache, 0o700))

@@ -128,7 +128,7 @@ func readExpected(t *testing.T) (fail map[string]string, omitted []string) {
 			why = line
 			continue
 		}
-		for _, name := range strings.Fields(line) {
+		for name := range strings.FieldsSeq(line) {
 			if prefix, ok := strings.CutSuffix(name, "*"); ok {
 				omitted = append(omitted, prefix)
 			} else {

@@ -40,8 +40,7 @@ func (g *Gateway) find(ctx context.Context, bucket, key, version string) (e clie
 // current returns what a key leads to now. It returns an S3 error.
 func (g *Gateway) current(ctx context.Context, bucket eggs.InodeID, key string) (client.Entry, error) {
 	p, err := placeOf(key)
-	var long s3err.KeyTooLongError
-	if errors.As(err, &long) {
+	if _, ok := errors.AsType[s3err.KeyTooLongError](err); ok {
 		return client.Entry{}, err
 	}
 	var e client.Entry

@@ -71,7 +71,7 @@ func TestDefaultACL(t *testing.T) {
 	u.inParts("team/replaced", nil)
 	u.inParts("team/replaced", &etag)
 	wantACL(t, u.Gateway, "/bkt/put", 1)
-	for _, name := range strings.Fields("put new new/put copy large missing missing/parts replaced") {
+	for name := range strings.FieldsSeq("put new new/put copy large missing missing/parts replaced") {
 		wantACL(t, u.Gateway, "/bkt/team/"+name, 2)
 	}
 

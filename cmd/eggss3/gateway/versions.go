@@ -221,7 +221,7 @@ func folderVersions(e client.Entry) []version {
 	if e.Attr == nil {
 		return nil
 	}
-	return []version{{id: noVersion, at: e.Time, latest: true, Edge: history.Edge{Entry: e, Current: true}}}
+	return []version{{id: noVersion, at: e.Time, latest: true, Entry: e, Current: true}}
 }
 
 // version returns a version of an object by its id. It returns an S3 error: MethodNotAllowed for a delete marker.

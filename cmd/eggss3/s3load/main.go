@@ -91,7 +91,7 @@ func run(ctx context.Context) error {
 		}
 	}
 	var results []result
-	for _, action := range strings.Split(*only, ",") {
+	for action := range strings.SplitSeq(*only, ",") {
 		f, err := l.measure(ctx, action)
 		if err != nil {
 			return fmt.Errorf("%s: %w", action, err)

@@ -30,8 +30,7 @@ func wrap(op, name string, err error) error {
 	case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE), errors.Is(err, unix.ENOMEM):
 		kind = eggs.Busy
 	}
-	var path *fs.PathError
-	if errors.As(err, &path) { // its path is in name already
+	if path, ok := errors.AsType[*fs.PathError](err); ok { // its path is in name already
 		err = path.Err
 	}
 	return &eggs.Error{Op: op, Name: name, Kind: kind, Err: err}

@@ -190,7 +190,7 @@ func (s *Store) checkpoint() error {
 	if s.wanted = false; !s.dirty {
 		return nil
 	}
-	m := &manifest{manifestHead: manifestHead{Next: s.next, Applied: s.applied}}
+	m := &manifest{Next: s.next, Applied: s.applied}
 	for _, g := range s.segments {
 		info := segmentInfo{Number: g.number, Live: uint16(g.live)}
 		if g.rescan {

@@ -191,7 +191,7 @@ type runWriter struct {
 }
 
 func newRunWriter(dir *disk.Dir) *runWriter {
-	w := &runWriter{run: &run{runInfo: runInfo{ID: random()}, dir: dir}}
+	w := &runWriter{run: &run{ID: random(), dir: dir}}
 	w.run.file, w.err = dir.OpenFile(runName(w.run.ID), os.O_RDWR|os.O_CREATE|os.O_EXCL)
 	return w
 }
@@ -233,7 +233,7 @@ func (w *runWriter) endPage(level int) {
 		w.flush()
 	}
 	w.levels[level] = entries[:0]
-	w.push(level+1, entry{key: entries[0].key, place: place{segment: n}})
+	w.push(level+1, entry{key: entries[0].key, segment: n})
 }
 
 func (w *runWriter) flush() {

@@ -615,7 +615,7 @@ func TestRuns(t *testing.T) {
 	for _, n := range []uint64{1, fanout, fanout + 1, 2 * fanout, fanout * fanout, fanout*fanout + 1} {
 		w := newRunWriter(r.dir)
 		for key := range n {
-			w.add(entry{key: 2*key + 2, place: place{segment: uint32(key), pages: 2}})
+			w.add(entry{key: 2*key + 2, segment: uint32(key), pages: 2})
 		}
 		written, err := w.finish()
 		require.NoError(t, err)

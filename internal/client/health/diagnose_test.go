@@ -23,7 +23,7 @@ type scene struct {
 }
 
 func sceneOf(nodes int) scene {
-	s := scene{&diagnosis{Input: Input{Errors: map[uint64]error{}}}, &wire.Facts{Version: 9, Replicas: 3}}
+	s := scene{&diagnosis{Errors: map[uint64]error{}}, &wire.Facts{Version: 9, Replicas: 3}}
 	routes := &wire.Routes{Leaders: make([]uint64, eggs.Groups)}
 	s.Map = routes
 	for g := range uint32(eggs.Groups) {

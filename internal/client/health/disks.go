@@ -187,8 +187,7 @@ func StateText(state string, problems []*wire.Problem) string {
 // diskSpace reports when fewer disks have free space than the span policy needs.
 func (e *diagnosis) diskSpace() {
 	span := e.spanPolicy()
-	for i := len(span) - 1; i >= 0; i-- {
-		k := span[i]
+	for i, k := range slices.Backward(span) {
 		have, short := e.disksFor(k)
 		need := k.Parity.Blocks()
 		if have >= need {

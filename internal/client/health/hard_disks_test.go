@@ -9,7 +9,7 @@ import (
 
 func TestUndeclaredHardDisksNote(t *testing.T) {
 	node := &wire.NodeStatus{Disks: []*wire.DiskStatus{{Path: "/flash"}}}
-	e := &diagnosis{Input: Input{Nodes: []*wire.NodeStatus{node}}}
+	e := &diagnosis{Nodes: []*wire.NodeStatus{node}}
 	e.undeclaredHardDisks()
 	node.Disks = append(node.Disks, &wire.DiskStatus{Path: "/a", Seeks: true}, &wire.DiskStatus{Path: "/b", Seeks: true})
 	e.undeclaredHardDisks()

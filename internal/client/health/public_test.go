@@ -20,7 +20,7 @@ func readFieldClasses(t *testing.T) fieldClasses {
 	classes := fieldClasses{}
 	for line := range strings.Lines(string(text)) {
 		message, fields, _ := strings.Cut(line, " ")
-		for _, f := range strings.Fields(fields) {
+		for f := range strings.FieldsSeq(fields) {
 			name, private := strings.CutPrefix(f, "-")
 			classes[message+"."+name] = private
 		}

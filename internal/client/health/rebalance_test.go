@@ -23,7 +23,7 @@ func TestRebalancingNote(t *testing.T) {
 		"rebalance=on":             {stuck, node(wire.RebalanceStatus_OFF)},
 		"no block that can move":   {stuck},
 	} {
-		e := &diagnosis{Input: Input{Nodes: nodes}}
+		e := &diagnosis{Nodes: nodes}
 		e.rebalancing()
 		if got := strings.Join(e.Notes, "\n"); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%q, want %q", got, want)

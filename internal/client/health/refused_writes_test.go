@@ -13,7 +13,7 @@ func TestRefusedWritesNote(t *testing.T) {
 	for i := range 10 {
 		n.Refused = append(n.Refused, &wire.RefusedWrites{Program: fmt.Sprint(i), Count: 1})
 	}
-	e := &diagnosis{Input: Input{Nodes: []*wire.NodeStatus{n, n}}}
+	e := &diagnosis{Nodes: []*wire.NodeStatus{n, n}}
 	e.refusedWrites()
 	all := strings.Join(e.Notes, "\n")
 	for _, want := range []string{`8 writes by $'a\nb'`, "set '/my runs' files=changeable", "set / files", "12 more writes"} {

@@ -128,7 +128,7 @@ func (s *site) warns() bool {
 		})
 	}
 	report.Facts = facts
-	e := &diagnosis{Input: Input{Map: s.routes, Nodes: []*wire.NodeStatus{report}, RootSpans: eggs.SpanPolicy{s.spans}}}
+	e := &diagnosis{Map: s.routes, Nodes: []*wire.NodeStatus{report}, RootSpans: eggs.SpanPolicy{s.spans}}
 	e.index()
 	e.lowSpace()
 	return slices.ContainsFunc(e.Warnings, func(w *wire.Problem) bool { return w.Subject != "flash" })

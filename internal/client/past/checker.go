@@ -228,7 +228,7 @@ func inodeOf(a *wire.Attr) *inode {
 	}
 	l := acl.Of(a.Xattrs, acl.StoredAccess)
 	return &inode{
-		Grants: acl.Grants{Mode: l.Mode(a.Mode), GID: a.Gid, ACL: l}, id: eggs.InodeID(a.Id), uid: a.Uid,
+		Mode: l.Mode(a.Mode), GID: a.Gid, ACL: l, id: eggs.InodeID(a.Id), uid: a.Uid,
 		parent: eggs.InodeID(cmp.Or(a.Owner, a.LastOwner)), anchor: eggs.InodeID(a.Anchor),
 		changed: eggs.Time(cmp.Or(a.AccessChanged, a.Ctime)), earlier: a.EarlierAccess, linkDirs: a.LinkDirs,
 	}
@@ -250,7 +250,7 @@ func (n *inode) asOf(t eggs.Time) *inode {
 	for _, e := range slices.Backward(n.earlier) {
 		if eggs.Time(e.Since) <= t {
 			l, _ := acl.Parse(e.Acl) // it was validated when it was set
-			return &inode{Grants: acl.Grants{Mode: l.Mode(e.Mode), GID: e.Gid, ACL: l}, uid: e.Uid}
+			return &inode{Mode: l.Mode(e.Mode), GID: e.Gid, ACL: l, uid: e.Uid}
 		}
 	}
 	return nil

@@ -74,7 +74,7 @@ func (k *check) openDisks(facts *wire.Facts, routes *wire.Routes) *disks {
 
 func (d *disks) get(id uint64) *disk {
 	if d.by[id] == nil {
-		d.by[id] = &disk{id: id, diskResult: diskResult{Error: "the cluster does not know this disk"}}
+		d.by[id] = &disk{id: id, Error: "the cluster does not know this disk"}
 	}
 	return d.by[id]
 }

@@ -29,11 +29,9 @@ func (c candidate) record(disk int) spill.Record {
 func parseCandidate(r spill.Record, disks []uint64) candidate {
 	field := func(n int) uint8 { return uint8(r[2] >> (56 - 8*n)) }
 	return candidate{
-		Label: blockswap.Label{
-			Origin: r[0], Parity: eggs.Parity{D: field(0), P: field(1)}, Stripes: field(2), Class: field(3),
-			Position: field(4),
-		},
-		id: r[1], disk: disks[r[2]&(1<<24-1)], size: uint32(r[3] >> 32), crc: uint32(r[3]),
+		Origin: r[0], Parity: eggs.Parity{D: field(0), P: field(1)}, Stripes: field(2), Class: field(3),
+		Position: field(4),
+		id:       r[1], disk: disks[r[2]&(1<<24-1)], size: uint32(r[3] >> 32), crc: uint32(r[3]),
 	}
 }
 

@@ -90,11 +90,9 @@ func TestChooseOthers(t *testing.T) {
 // TestCandidateRecord: the largest values pass through the sort.
 func TestCandidateRecord(t *testing.T) {
 	c := candidate{
-		Label: blockswap.Label{
-			Origin: 1<<64 - 1, Parity: eggs.Parity{D: eggs.MaxParity, P: 15}, Stripes: eggs.MaxStripes, Class: 255,
-			Position: 30,
-		},
-		disk: 9, id: 1<<64 - 2, size: eggs.MaxBlock, crc: 1<<32 - 1,
+		Origin: 1<<64 - 1, Parity: eggs.Parity{D: eggs.MaxParity, P: 15}, Stripes: eggs.MaxStripes, Class: 255,
+		Position: 30,
+		disk:     9, id: 1<<64 - 2, size: eggs.MaxBlock, crc: 1<<32 - 1,
 	}
 	if got := parseCandidate(c.record(1), []uint64{8, 9}); got != c {
 		t.Errorf("%+v, wanted %+v", got, c)

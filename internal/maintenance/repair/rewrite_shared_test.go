@@ -145,7 +145,7 @@ func TestRewriteOfDeletedHolder(t *testing.T) {
 	source, data := putBytes(t, c, "source", 3<<16)
 	part, err := c.Create(bg, eggs.Root, "part", client.CreateOptions{Beside: source})
 	require.NoError(t, err)
-	first := share.Extent{Range: share.Range{Size: 2 << 16}, Holder: source}
+	first := share.Extent{Size: 2 << 16, Holder: source}
 	require.NoError(t, part.(share.Writer).Share(&share.Source{ID: source}, first))
 	_, err = part.Close(bg)
 	require.NoError(t, err)

@@ -27,7 +27,7 @@ func TestRewriteKeepsSnapshots(t *testing.T) {
 	}
 	kept := []eggs.InodeID{put(data, "copied"), put(memcluster.Mkdir(t, c, data, "dir"), "f")}
 	free := []eggs.InodeID{put(scratch, "outside"), put(data, "replaced")}
-	for _, name := range strings.Fields("stays replaced moved deleted undeleted linked-before linked-after changed") {
+	for name := range strings.FieldsSeq("stays replaced moved deleted undeleted linked-before linked-after changed") {
 		kept = append(kept, put(data, name))
 	}
 	link("linked-before")

@@ -36,7 +36,7 @@ func linkHistory(t *testing.T, ofX removal) (log []entry, before int, dir, linke
 		groups[s], _ = open(eggs.GroupID(s), recorder{raftshard.NewMachine(eggs.ShardID(s), nil), &log})
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	l := &leader{ctx: ctx, local: local{groups: &groups, version: wire.MaxVersion, now: 1e18}}
+	l := &leader{ctx: ctx, groups: &groups, version: wire.MaxVersion, now: 1e18}
 	defer l.engine.Wait()
 	defer cancel()
 	c := cdc.New(cdc.Config{Group: l, Machine: machine, Shards: l, Clock: l.clock})

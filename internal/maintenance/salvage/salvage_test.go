@@ -59,7 +59,7 @@ func history(t *testing.T) (log []entry) {
 		groups[s], _ = open(eggs.GroupID(s), recorder{raftshard.NewMachine(eggs.ShardID(s), nil), &log})
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	l := &leader{ctx: ctx, local: local{groups: &groups, version: wire.MaxVersion, now: 1e18}}
+	l := &leader{ctx: ctx, groups: &groups, version: wire.MaxVersion, now: 1e18}
 	defer l.engine.Wait()
 	defer cancel()
 	_, err := l.Do(ctx, &wire.ShardRequest{Shard: uint32(eggs.Root.Shard())}) // makes the root
@@ -140,8 +140,8 @@ func TestUnfinishedTransactions(t *testing.T) {
 func TestCoordinatorBehind(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		log := history(t)
-		for n := len(log) - 1; n >= 0; n-- {
-			if log[n].group != eggs.CDCGroup {
+		for n, l := range slices.Backward(log) {
+			if l.group != eggs.CDCGroup {
 				continue
 			}
 			log = slices.Delete(log, n, n+1)

@@ -31,7 +31,7 @@ func newScript(t *testing.T) *script {
 	machine := cdc.NewMachine()
 	groups[eggs.CDCGroup], _ = open(eggs.CDCGroup, recorder{machine, &s.log})
 	ctx, cancel := context.WithCancel(t.Context())
-	l := &leader{ctx: ctx, local: local{groups: &groups, now: eggs.Time(s.clock)}}
+	l := &leader{ctx: ctx, groups: &groups, now: eggs.Time(s.clock)}
 	defer l.engine.Wait()
 	defer cancel()
 	reply, err := cdc.New(cdc.Config{Group: l, Machine: machine, Shards: l, Clock: l.clock}).

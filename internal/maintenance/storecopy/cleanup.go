@@ -295,7 +295,7 @@ func (r *run) putText(ctx context.Context, key string, text io.WriterTo) error {
 		_, err := text.WriteTo(w)
 		return err
 	}
-	return r.Store.Put(ctx, []objects.Upload{{Object: objects.Object{Key: key}, Write: write}})
+	return r.Store.Put(ctx, []objects.Upload{{Key: key, Write: write}})
 }
 
 // deleteOtherManifests also notices a missing part that the run had no need to read.

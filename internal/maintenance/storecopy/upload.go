@@ -261,7 +261,7 @@ func (u *uploader) put(ctx context.Context, files []*file) error {
 	uploads := make([]objects.Upload, len(files))
 	for i, f := range files {
 		uploads[i] = objects.Upload{
-			Object: objects.Object{Key: key(f), Size: f.Size}, Mtime: time.Unix(0, f.Mtime),
+			Key: key(f), Size: f.Size, Mtime: time.Unix(0, f.Mtime),
 			Write: func(w io.Writer) error { return u.read(ctx, f, w) },
 		}
 	}

@@ -3,6 +3,7 @@ package alerts
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
@@ -137,9 +138,7 @@ func Dashboard() ([]byte, error) {
 	add := func(kind, title string, x, width, height int, more object) {
 		id++
 		p := object{"id": id, "type": kind, "title": title, "gridPos": object{"x": x, "y": y, "w": width, "h": height}}
-		for k, v := range more {
-			p[k] = v
-		}
+		maps.Copy(p, more)
 		panels = append(panels, p)
 	}
 	for _, r := range rows() {

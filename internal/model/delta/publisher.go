@@ -52,7 +52,7 @@ type position struct {
 // NewPublisher returns a Publisher with a first map, which must not be used otherwise.
 func NewPublisher(first *wire.Routes) *Publisher {
 	p := &Publisher{changed: make(chan struct{})}
-	p.latest = newSnapshot(first, &snapshot{position: position{layout: &layout{}}, routes: &wire.Routes{}})
+	p.latest = newSnapshot(first, &snapshot{layout: &layout{}, routes: &wire.Routes{}})
 	return p
 }
 

@@ -277,7 +277,7 @@ func (c *Cache[A]) set(d *directory[A], e Entry[A]) {
 // setUnknown invalidates a name. mu is held.
 func (c *Cache[A]) setUnknown(d *directory[A], of string) {
 	c.unset(d, of)
-	d.names[of] = &name[A]{Entry: Entry[A]{Name: of, Hash: eggs.NameHash(of)}, dir: d, unknown: true}
+	d.names[of] = &name[A]{Name: of, Hash: eggs.NameHash(of), dir: d, unknown: true}
 	d.unknown++
 	c.count++
 }

@@ -333,7 +333,7 @@ func TestChangeOfFileInAnotherShard(t *testing.T) {
 	c.Granted(c.Begin(), firstLease, listing)
 	change := func(group uint32) {
 		c.Change([]Touch{{Inode: file}}).End(&Outcome[attr]{
-			Epoch: Epoch{Group: group, Term: 1, Generation: 1}, Attrs: map[uint64]*attr{file: {2}},
+			Group: group, Term: 1, Generation: 1, Attrs: map[uint64]*attr{file: {2}},
 		})
 	}
 	change(firstLease.Group + 1)

@@ -123,7 +123,7 @@ func NewTable(ready time.Time, writers []uint64, send func(holder uint64, r Reca
 		h := t.holder(id, now)
 		t.last++
 		r := &recall{
-			Recall: Recall{Number: t.last}, holder: h, exclusive: true, begun: now, lapse: now.Add(ContactTime),
+			Number: t.last, holder: h, exclusive: true, begun: now, lapse: now.Add(ContactTime),
 			done: make(chan struct{}),
 		}
 		h.pending[r.Number] = r

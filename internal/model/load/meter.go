@@ -48,11 +48,11 @@ func (m *Meter) counterOf(k Key) *counter {
 	}
 	switch {
 	case len(m.counters) < maxKeys:
-		c := &counter{row: row{Key: k}}
+		c := &counter{Key: k}
 		m.counters[k] = c
 		return c
 	case m.overflow == nil:
-		m.overflow = &counter{row: row{Key: Key{Volume: k.Volume}}}
+		m.overflow = &counter{Volume: k.Volume}
 	case m.overflow.Volume != k.Volume:
 		m.overflow.Volume = 0
 	}

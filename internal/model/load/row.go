@@ -46,7 +46,7 @@ func (r row) weight() float64 { return Weight(float64(r.ops), float64(r.Read+r.W
 
 // sumOf returns one row without an actor for at least one row. It has a volume if all have the same.
 func sumOf(rows []row) row {
-	sum := row{Key: Key{Volume: rows[0].Volume}}
+	sum := row{Volume: rows[0].Volume}
 	for _, r := range rows {
 		if r.Volume != sum.Volume {
 			sum.Volume = 0

@@ -57,12 +57,7 @@ func (p *planner) balanceLeaders() bool {
 		}
 	}
 	slices.SortStableFunc(leaders, func(a, b *planNode) int { return b.leads - a.leads })
-	for _, from := range leaders {
-		if p.shiftLeader(from) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(leaders, p.shiftLeader)
 }
 
 // shiftLeader searches breadth first for a chain of groups in which each can be led by the next node.

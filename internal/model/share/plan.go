@@ -157,8 +157,7 @@ func mergeTail(extents []Extent, unchanged []Range, size int64) []Extent {
 	if len(unchanged) == 0 || unchanged[len(unchanged)-1].End() == size {
 		return extents
 	}
-	for n := len(extents) - 1; n >= 0; n-- {
-		x := extents[n]
+	for n, x := range slices.Backward(extents) {
 		if x.Size > 2*(size-x.End()) || x.Size >= max(minMerge, size/mergeShare) {
 			break
 		}

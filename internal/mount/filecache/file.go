@@ -222,8 +222,7 @@ func (c *Cache) Warm(ctx context.Context, k Key, wait time.Duration) (have, size
 
 // kindOf is NoSpace for whatever the cache's disk refuses.
 func kindOf(err error) eggs.Kind {
-	var disk diskError
-	if errors.As(err, &disk) {
+	if _, ok := errors.AsType[diskError](err); ok {
 		return eggs.NoSpace
 	}
 	return eggs.KindOf(err)

@@ -109,8 +109,7 @@ func (f *fill) run(victims []*entry) {
 		c.cacheDir.remove(key)
 	}
 	c.ended(f, l, stamp)
-	var disk diskError
-	if errors.As(err, &disk) {
+	if _, ok := errors.AsType[diskError](err); ok {
 		c.noteDiskError(err)
 	}
 }

@@ -22,7 +22,7 @@ func children(pid uint32, to []uint32) []uint32 {
 		if err != nil {
 			continue
 		}
-		for _, w := range bytes.Fields(text) {
+		for w := range bytes.FieldsSeq(text) {
 			if n, err := strconv.ParseUint(string(w), 10, 32); err == nil {
 				to = append(to, uint32(n))
 			}

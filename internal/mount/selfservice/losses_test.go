@@ -13,9 +13,10 @@ import (
 )
 
 func lossOf(uid uint32, file int, fate backlog.Fate) vfs.Loss {
-	return vfs.Loss{Path: fmt.Sprintf("/home/ann/project/src/file%d.c", file), Loss: backlog.Loss{
+	return vfs.Loss{
+		Path:  fmt.Sprintf("/home/ann/project/src/file%d.c", file),
 		Users: []uint32{uid}, Call: "write", Err: eggs.NoSpace, File: eggs.InodeID(file), Fate: fate,
-	}}
+	}
 }
 
 // TestLossesAreCounted: each loss is listed or counted once, whatever follows it, and the list fits an attribute.

@@ -65,7 +65,7 @@ func (o *overlay) pieces(dir eggs.InodeID) pieces { return o.piecesExcept(dir, o
 func (o *overlay) piecesExcept(dir eggs.InodeID, changed ranges) (all pieces) {
 	o.ahead.expire()
 	if o.sharesOrigin(dir) {
-		all = pieces{{Range: share.Range{Size: o.baseLen}, From: *o.origin(), Fresh: o.freshBase}}
+		all = pieces{{Size: o.baseLen, From: *o.origin(), Fresh: o.freshBase}}
 	}
 	if m := o.merged; m != nil {
 		all = all.within(ranges{{0, m.theirSize}}).without(m.written).with(m.ownPieces(dir))

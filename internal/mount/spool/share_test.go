@@ -25,7 +25,7 @@ func (w *limitedSharer) Share(*share.Source, share.Extent) error {
 func TestShareStopsAtLimit(t *testing.T) {
 	var extents []share.Extent
 	for i := range int64(5) {
-		extents = append(extents, share.Extent{Range: share.Range{Offset: 100 * i, Size: 100}})
+		extents = append(extents, share.Extent{Offset: 100 * i, Size: 100})
 	}
 	f, w := &File{lim: testLimits(t, 16<<10)}, &limitedSharer{left: 2}
 	n, err := f.Share(w, 0, &share.Source{}, extents)

@@ -63,7 +63,7 @@ func (f *File) largeRuns(c *Changes) (runs pieces) {
 	}
 	add := func(from, to int64) {
 		if n := min(to, f.size) - from; n >= minRun {
-			runs = append(runs, share.Piece{Range: share.Range{Offset: from, Size: n}, Fresh: true})
+			runs = append(runs, share.Piece{Offset: from, Size: n, Fresh: true})
 		}
 	}
 	for _, r := range c.written {

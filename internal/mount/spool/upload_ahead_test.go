@@ -66,7 +66,7 @@ func (w *spanFile) Extents(src *share.Source, in []share.Range) (all []share.Ext
 		i, _ := slices.BinarySearch(bounds, r.Offset)
 		j, _ := slices.BinarySearch(bounds, r.End()+1)
 		if i < j-1 {
-			all = append(all, share.Extent{Range: share.Range{Offset: bounds[i], Size: bounds[j-1] - bounds[i]}})
+			all = append(all, share.Extent{Offset: bounds[i], Size: bounds[j-1] - bounds[i]})
 		}
 	}
 	return all, nil

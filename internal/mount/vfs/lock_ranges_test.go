@@ -33,15 +33,15 @@ func TestRanges(t *testing.T) {
 		unlock bool
 		want   string
 	}{
-		{nil, fileLock{Lock: Lock{Start: 0, End: last, Owner: 1}}, false, "1R0-9223372036854775807"},
-		{lockRanges{{Lock: Lock{Start: 0, End: last, Owner: 1}}}, fileLock{Lock: Lock{Start: 5, End: 9, Owner: 1}}, true, "1R0-4 1R10-9223372036854775807"},
-		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 3, End: 5, Owner: 1, Write: true}}, false, "1R0-2 1W3-5 1R6-9"},
-		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 10, End: 12, Owner: 1}}, false, "1R0-12"},
-		{lockRanges{{Lock: Lock{Start: 10, End: 12, Owner: 1}}}, fileLock{Lock: Lock{Start: 0, End: 9, Owner: 1}}, false, "1R0-12"},
-		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 10, End: 12, Owner: 2}}, false, "1R0-9 2R10-12"},
-		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 11, End: 12, Owner: 1}}, false, "1R0-9 1R11-12"},
-		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 0, End: last, Owner: 2}}, true, "1R0-9"},
-		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 0, End: last, Owner: 1}}, true, ""},
+		{nil, fileLock{Start: 0, End: last, Owner: 1}, false, "1R0-9223372036854775807"},
+		{lockRanges{{Start: 0, End: last, Owner: 1}}, fileLock{Start: 5, End: 9, Owner: 1}, true, "1R0-4 1R10-9223372036854775807"},
+		{lockRanges{{Start: 0, End: 9, Owner: 1}}, fileLock{Start: 3, End: 5, Owner: 1, Write: true}, false, "1R0-2 1W3-5 1R6-9"},
+		{lockRanges{{Start: 0, End: 9, Owner: 1}}, fileLock{Start: 10, End: 12, Owner: 1}, false, "1R0-12"},
+		{lockRanges{{Start: 10, End: 12, Owner: 1}}, fileLock{Start: 0, End: 9, Owner: 1}, false, "1R0-12"},
+		{lockRanges{{Start: 0, End: 9, Owner: 1}}, fileLock{Start: 10, End: 12, Owner: 2}, false, "1R0-9 2R10-12"},
+		{lockRanges{{Start: 0, End: 9, Owner: 1}}, fileLock{Start: 11, End: 12, Owner: 1}, false, "1R0-9 1R11-12"},
+		{lockRanges{{Start: 0, End: 9, Owner: 1}}, fileLock{Start: 0, End: last, Owner: 2}, true, "1R0-9"},
+		{lockRanges{{Start: 0, End: 9, Owner: 1}}, fileLock{Start: 0, End: last, Owner: 1}, true, ""},
 	} {
 		got := c.have.with(c.do)
 		if c.unlock {
@@ -63,7 +63,7 @@ func TestRangesByByte(t *testing.T) {
 		owner, a, b := rng.IntN(2), rng.IntN(size), rng.IntN(size)
 		kind := rng.IntN(3)
 		a, b = min(a, b), max(a, b)
-		l := fileLock{Lock: Lock{Start: uint64(a), End: uint64(b), Owner: uint64(owner), Write: kind == 2}}
+		l := fileLock{Start: uint64(a), End: uint64(b), Owner: uint64(owner), Write: kind == 2}
 		against := false
 		for i := a; i <= b; i++ {
 			against = against || kind > 0 && model[1-owner][i]+kind > 2
@@ -88,7 +88,7 @@ func TestRangesByByte(t *testing.T) {
 				if n := len(want) - 1; i > 0 && kind > 0 && bytes[i-1] == kind {
 					want[n].End++
 				} else if kind > 0 {
-					want = append(want, fileLock{Lock: Lock{Start: uint64(i), End: uint64(i), Owner: uint64(o), Write: kind == 2}})
+					want = append(want, fileLock{Start: uint64(i), End: uint64(i), Owner: uint64(o), Write: kind == 2})
 				}
 			}
 		}

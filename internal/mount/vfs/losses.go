@@ -40,10 +40,10 @@ func (f *file) tellFate(fate backlog.Fate, version eggs.Time) {
 	if s.IsOrphan() {
 		cause = errNameLost
 	}
-	f.fs.tellLoss(Loss{Loss: backlog.Loss{
+	f.fs.tellLoss(Loss{
 		Users: f.changedBy.Users(), Call: "write", Err: cmp.Or(f.publishErr(), cause),
 		File: f.node, Dir: s.at.dir, Name: s.at.name, Fate: fate, Version: version, Revises: f.toldSaving,
-	}})
+	})
 	f.toldSaving = fate == backlog.Saving
 }
 
@@ -58,7 +58,7 @@ func (f *file) publishErr() error {
 // tellPagesLost tells the opener that the kernel's writeback of a mapping has failed.
 func (h *Handle) tellPagesLost(err error) {
 	at := h.file.info().at
-	h.fs.tellLoss(Loss{Loss: backlog.Loss{
+	h.fs.tellLoss(Loss{
 		Users: []uint32{h.uid}, Call: "mmap", Err: err, Dir: at.dir, Name: at.name, Fate: backlog.Gone,
-	}})
+	})
 }

@@ -43,7 +43,7 @@ acknowledged  acknowledged  acknowledged  acknowledged  acknowledged  publish   
 // A file that is to be published stays dirty until that succeeds, so that the next close tries again.
 func TestPublishNow(t *testing.T) {
 	table := newInodeTable()
-	f := &file{fs: &FS{inodes: table}, binding: binding{state: dirty}}
+	f := &file{fs: &FS{inodes: table}, state: dirty}
 	table.insert(f)
 	for _, step := range []struct {
 		event   closing.Event

@@ -39,7 +39,7 @@ func TestChangesAreComplete(t *testing.T) {
 		decided = append(decided, row.Elem().Name())
 	}
 	for prefix, names := range withoutEvents {
-		for _, name := range strings.Fields(names) {
+		for name := range strings.FieldsSeq(names) {
 			decided = append(decided, prefix+name)
 		}
 	}

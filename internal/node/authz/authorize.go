@@ -40,7 +40,7 @@ func fields(m proto.Message, minRole map[auth.Role]string, inner ...nested) map[
 		rules[f.Number()] = r
 	}
 	for role, names := range minRole {
-		for _, name := range strings.Fields(names) {
+		for name := range strings.FieldsSeq(names) {
 			r := rules[all.ByName(protoreflect.Name(name)).Number()]
 			r.minRole, r.listed = role, true
 		}

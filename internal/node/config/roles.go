@@ -16,7 +16,7 @@ const (
 // ParseRoles reads "meta,block,upkeep".
 func ParseRoles(s string) (uint32, error) {
 	var roles uint32
-	for _, r := range strings.Split(s, ",") {
+	for r := range strings.SplitSeq(s, ",") {
 		switch strings.TrimSpace(r) {
 		case "meta":
 			roles |= RoleMeta

@@ -37,7 +37,7 @@ func newSite(t *testing.T, nodes uint64) *site {
 func (s *site) view() *gossip.View {
 	view := &gossip.View{}
 	for _, n := range s.facts.Nodes {
-		nv := gossip.NodeView{NodeInfo: gossip.NodeInfo{ID: eggs.NodeID(n.Id)}, State: gossip.Alive}
+		nv := gossip.NodeView{ID: eggs.NodeID(n.Id), State: gossip.Alive}
 		if s.away[n.Id] {
 			nv.State = gossip.Dead
 		}

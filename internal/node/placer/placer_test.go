@@ -114,7 +114,7 @@ func TestAuditDropsStrayReplica(t *testing.T) {
 		1: {State: "leader", Voters: []uint64{1}, Committed: 11}, 2: {State: "follower", Committed: 10},
 	}
 	var dropped []eggs.NodeID
-	p := &placer{ctx: t.Context(), Config: Config{Logger: slog.New(slog.DiscardHandler)}}
+	p := &placer{ctx: t.Context(), Logger: slog.New(slog.DiscardHandler)}
 	p.Call = func(_ context.Context, node eggs.NodeID, _ wire.Method, request, reply wire.Message) error {
 		if st, ok := reply.(*wire.NodeStatus); ok {
 			st.Id, st.Groups = uint64(node), []*wire.GroupStatus{groups[node]}

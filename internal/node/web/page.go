@@ -54,10 +54,8 @@ type model struct {
 
 func newModel(st *client.ClusterStatus, now time.Time, top string) *model {
 	return &model{
-		view: view{
-			Cluster: st.Cluster.String(), Taken: taken(now), Top: top, Health: st.Health,
-			Title: "EggsFS " + st.Cluster.String(), hosts: st.Hosts(),
-		},
+		Cluster: st.Cluster.String(), Taken: taken(now), Top: top, Health: st.Health,
+		Title: "EggsFS " + st.Cluster.String(), hosts: st.Hosts(),
 		st: st, m: membersOf(st), now: now,
 	}
 }

@@ -218,8 +218,8 @@ func (mon *monitor) campaign(g *Group, from eggs.NodeID, now int64) {
 	// again for Timers.Raft.
 	if g.raft.State() == raft.Candidate && g.raft.LastIndex() > 0 {
 		g.inject(&raft.RequestVoteRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
-			Term:      g.raft.CurrentTerm() + 1,
+			ProtocolVersion: raft.ProtocolVersionMax,
+			Term:            g.raft.CurrentTerm() + 1,
 		})
 	}
 	g.inject(&raft.TimeoutNowRequest{RPCHeader: newRaftName(mon.host.cfg.Node).header})

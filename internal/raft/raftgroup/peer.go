@@ -157,11 +157,7 @@ func (p *peer) connect() (worked bool, err error) {
 		return false, err
 	}
 	l := &link{peer: p, out: newOutbox(conn, &p.host.counters), calls: map[uint64]*call{}}
-	p.host.wg.Add(1)
-	go func() {
-		defer p.host.wg.Done()
-		l.out.run()
-	}()
+	p.host.wg.Go(l.out.run)
 	stop := context.AfterFunc(p.host.ctx, l.out.close)
 	defer stop()
 	p.attach(l, welcome.incarnation)

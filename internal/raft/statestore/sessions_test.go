@@ -102,7 +102,7 @@ func TestSessionExpire(t *testing.T) {
 // TestSessionExpireLimit exists because an entry must not pay for a thousand dead clients.
 func TestSessionExpireLimit(t *testing.T) {
 	tx := sessionTx{}
-	for i := uint64(0); i < 10; i++ {
+	for i := range uint64(10) {
 		table.Open(tx, sessionT0, i)
 	}
 	late := sessionT0 + 2*statestore.SessionLife

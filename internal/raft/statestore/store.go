@@ -255,8 +255,7 @@ func (s *Store) fault(op string, err error) error {
 
 // report reports a fault that no caller can handle.
 func (s *Store) report(op string, err error) {
-	var e *eggs.Error
-	if !errors.As(err, &e) {
+	if _, ok := errors.AsType[*eggs.Error](err); !ok {
 		err = s.fault(op, err)
 	}
 	s.log.Error("state store failed", "err", err)

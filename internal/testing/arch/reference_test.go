@@ -85,7 +85,7 @@ var (
 func subcommands(help string) [][2]string {
 	var all [][2]string
 	_, rest, _ := strings.Cut(help, "\nUsage:\n")
-	for _, part := range strings.Split(rest, "\n\n") {
+	for part := range strings.SplitSeq(rest, "\n\n") {
 		title, lines, _ := strings.Cut(part, "\n")
 		if !strings.HasSuffix(title, ":") || strings.HasSuffix(title, "Flags:") || title == "Examples:" {
 			continue

@@ -24,8 +24,8 @@ func TestHookedHasAllMethods(t *testing.T) {
 		types[i] = [2]reflect.Type{reflect.TypeOf(w), reflect.TypeOf(r)}
 	}
 	for i, inner := range types[0] {
-		for m := range inner.NumMethod() {
-			name := inner.Method(m).Name
+		for method := range inner.Methods() {
+			name := method.Name
 			if _, ok := types[1][i].MethodByName(name); !ok && name != "ReadInto" { // View is its public form
 				t.Errorf("%v lacks %s", types[1][i], name)
 			}

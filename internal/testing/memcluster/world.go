@@ -107,7 +107,7 @@ func New(tb testing.TB, cfg Config) *World {
 		TB: tb, Key: cfg.Key, Cluster: cmp.Or(cfg.Cluster, 0xc1), Network: cfg.Network, state: state, keys: cfg.Keys,
 		changed: make(chan struct{}), groups: make(map[eggs.GroupID]*group),
 		disks: make(map[eggs.DiskID]*Disk), counts: make(map[wire.Method]int), restarting: make(chan struct{}, 1),
-		Protocol: cmp.Or(cfg.Protocol, wire.MaxVersion), injected: injected{calm: make(chan struct{})},
+		Protocol: cmp.Or(cfg.Protocol, wire.MaxVersion), calm: make(chan struct{}),
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	for i := range cfg.Nodes {

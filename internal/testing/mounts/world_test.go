@@ -151,10 +151,8 @@ func newWorld(t *testing.T, s uint64, p protocol, history io.Writer) *world {
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(s, 0)), net: memnet.New(s), history: log.New(history, "", 0),
 		protocol: p, top: changeableDir, dirIDs: map[eggs.InodeID]bool{},
-		model: model{
-			dirs: map[string]bool{writeOnceDir: true, changeableDir: true}, files: map[string]*file{},
-			earlier: map[*mount]map[string][]*file{}, kept: map[string]bool{}, leases: p == withLeases,
-		},
+		dirs: map[string]bool{writeOnceDir: true, changeableDir: true}, files: map[string]*file{},
+		earlier: map[*mount]map[string][]*file{}, kept: map[string]bool{}, leases: p == withLeases,
 	}
 	w.cluster = memcluster.New(t, memcluster.Config{Network: w.net.Host(clusterHost)})
 	w.observer = w.cluster.Client()

@@ -87,10 +87,8 @@ func newWorld(seed Seed) *World {
 		seed: seed, start: time.Now(), key: key,
 		groups: map[eggs.GroupID]*group{}, answers: map[answerKey]answer{}, idleChance: map[eggs.DiskID]float64{},
 		mayExist: map[uint64]bool{}, expired: map[uint64]bool{}, stopped: map[uint64]chan struct{}{},
-		models: models{
-			links:   linkModel{versions: map[uint64]*linkedVersion{}, frozen: map[uint64]int64{}},
-			volumes: newVolumeModel(),
-		},
+		links:    linkModel{versions: map[uint64]*linkedVersion{}, frozen: map[uint64]int64{}},
+		volumes:  newVolumeModel(),
 		keepsAll: seed.one(2, 'K'), clockLeaps: seed.one(4, 'L'),
 		faultPeriod: [...]uint64{100, 200, 300, 1000}[seed.of('M')%4],
 	}

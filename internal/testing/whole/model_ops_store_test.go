@@ -72,7 +72,7 @@ func (m *model) copyToStore() {
 	run := func(s snapshot) error {
 		source.next = s
 		_, err := storecopy.Copy(m.ctx, storecopy.Job{
-			Options: storecopy.Options{Store: store, BatchFiles: 8}, Name: "model", Cluster: source, Root: s.Root,
+			Store: store, BatchFiles: 8, Name: "model", Cluster: source, Root: s.Root,
 			CrossVolumes: true, AllowDeletes: true, Resync: s.Root != first.Root,
 		})
 		return err

@@ -262,7 +262,7 @@ func (m *model) bindOnNewMount(p string, fileMemory int64) *writingMount {
 
 func (m *model) lookUpOn(w *writingMount, p string) eggs.InodeID {
 	node := eggs.Root
-	for _, name := range strings.Split(p[1:], "/") {
+	for name := range strings.SplitSeq(p[1:], "/") {
 		e, err := w.fs.Lookup(w.fs.Context(), writerProcess, node, name)
 		m.must(err)
 		node = e.ID

@@ -94,7 +94,7 @@ func runProcess(t *testing.T, test string, n uint64, attr *syscall.SysProcAttr, 
 // stuck returns a few of a bubble's goroutines.
 func stuck(text []byte, which func(head, stack string) bool) string {
 	var some []string
-	for _, g := range strings.Split(string(text), "\n\n") {
+	for g := range strings.SplitSeq(string(text), "\n\n") {
 		head, stack, _ := strings.Cut(g, "\n")
 		if strings.Contains(head, "synctest bubble") && which(head, stack) {
 			some = append(some, g)

@@ -12,7 +12,6 @@ import (
 	"testing/fstest"
 
 	gofs "github.com/hanwen/go-fuse/v2/fs"
-	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
@@ -63,7 +62,7 @@ func TestMainJob(t *testing.T) {
 // tryMount reports why this user may not mount. It uses an empty file system, so that no fault of eggsfuse can turn
 // the test off.
 func tryMount(t *testing.T) error {
-	options := &gofs.Options{MountOptions: gofuse.MountOptions{DirectMount: needs.Privileged(t)}}
+	options := &gofs.Options{DirectMount: needs.Privileged(t)}
 	server, err := gofs.Mount(t.TempDir(), &gofs.Inode{}, options)
 	if err == nil {
 		require.NoError(t, server.Unmount())

@@ -145,7 +145,7 @@ func (p *writeModes) join(name string) {
 		whole = append(whole, data...)
 	}
 	_, err := p.library.Join(ctx, p.joined, name, parts, client.JoinOptions{
-		CreateOptions: client.CreateOptions{Mode: 0o644},
+		Mode: 0o644,
 	})
 	require.NoError(t, err)
 	p.files[joinedDir+"/"+name] = whole

@@ -150,7 +150,7 @@ func flags(text string) string {
 // prose fills paragraphs, and leaves lines that are set in as they are.
 func prose(text string) string {
 	var b strings.Builder
-	for _, block := range strings.Split(strings.Trim(text, "\n"), "\n\n") {
+	for block := range strings.SplitSeq(strings.Trim(text, "\n"), "\n\n") {
 		b.WriteString(".PP\n")
 		in := false
 		for line := range strings.Lines(block) {

@@ -30,7 +30,7 @@ func TestOwnDirectories(t *testing.T) {
 		}
 		return 1, nil
 	}}
-	b := &bench{Config: Config{Dirs: callers}}
+	b := &bench{Dirs: callers}
 	r, err := b.measure(t.Context(), a, b.queues(a))
 	require.NoError(t, err)
 	if r.Count != count || !slices.Equal(calls[count-3:], []int{0, 4, 8}) {

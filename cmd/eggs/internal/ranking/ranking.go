@@ -112,7 +112,7 @@ type group struct {
 
 func newGroup(k groupKey) *group {
 	return &group{
-		Row:  Row{Client: k.client, Volume: k.Volume, Others: k == groupKey{}},
+		Client: k.client, Volume: k.Volume, Others: k == groupKey{},
 		jobs: map[string]float64{}, programs: map[string]float64{}, hosts: map[string]float64{},
 		users: map[uint32]float64{},
 	}

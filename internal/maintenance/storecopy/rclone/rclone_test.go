@@ -91,7 +91,7 @@ func TestNamesSurviveEveryCall(t *testing.T) {
 func TestFailedUploadsAreErrors(t *testing.T) {
 	s := newStore(t)
 	for _, size := range []int64{1, 100} {
-		bad := objects.Upload{Object: objects.Object{Key: "bad", Size: size}}
+		bad := objects.Upload{Key: "bad", Size: size}
 		bad.Write = func(io.Writer) error { return io.ErrNoProgress }
 		if err := s.Put(t.Context(), []objects.Upload{bad, objects.Bytes("good", nil)}); !errors.Is(err, io.ErrNoProgress) {
 			t.Errorf("an unreadable file of %d bytes: %v", size, err)

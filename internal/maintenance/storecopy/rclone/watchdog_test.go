@@ -91,7 +91,7 @@ func TestRefusalNamesItsKey(t *testing.T) {
 {"level":"error","msg":"Failed to copy: KeyTooLongError: no","object":"long\ufffd"}
 END
 exit 1`)
-	piped := objects.Upload{Object: objects.Object{Key: "piped", Size: pipeBytes}}
+	piped := objects.Upload{Key: "piped", Size: pipeBytes}
 	piped.Write = func(io.Writer) error { return nil }
 	err := s.Put(t.Context(), []objects.Upload{objects.Bytes("busy", nil), objects.Bytes("long\xff", nil), piped})
 	for key, want := range map[objects.BadName]bool{"busy": false, "long\xff": true, "piped": true} {

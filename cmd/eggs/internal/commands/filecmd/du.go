@@ -68,7 +68,7 @@ func (l *duLine) limitsText() string {
 }
 
 func fileUsage(p string, size int64) duLine {
-	return duLine{PathField: cli.FieldOf(p), UsageLine: inspect.UsageLine{Bytes: size, Files: 1}}
+	return duLine{PathField: cli.FieldOf(p), Bytes: size, Files: 1}
 }
 
 func dirUsage(p string, u mountctl.Usage) duLine {

@@ -137,12 +137,7 @@ func (k *kindsFlag) Set(text string) error {
 }
 
 func (k kindsFlag) match(kind eggs.InodeKind) bool {
-	for _, x := range k {
-		if x == kind {
-			return true
-		}
-	}
-	return len(k) == 0
+	return len(k) == 0 || slices.Contains(k, kind)
 }
 
 // ownerFlag is a user. A number need not have an account, which a user who has left no longer has.

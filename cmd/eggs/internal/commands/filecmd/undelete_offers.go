@@ -17,13 +17,14 @@ import (
 
 // commandPrefix returns the beginning of a command that reaches the same cluster as the running undelete.
 func commandPrefix(cmd *cobra.Command) string {
-	prefix := "eggs undelete"
+	var prefix strings.Builder
+	prefix.WriteString("eggs undelete")
 	for _, name := range []string{"cluster", "key-file", "settings"} {
 		if f := cmd.Flag(name); f.Changed {
-			prefix += " --" + name + " " + display.ShellWord(f.Value.String())
+			prefix.WriteString(" --" + name + " " + display.ShellWord(f.Value.String()))
 		}
 	}
-	return prefix
+	return prefix.String()
 }
 
 // commandFor returns a command with flags for a path.

@@ -35,7 +35,7 @@ MiB (write, read, reread) or 4 KiB reads (random).
 ` + cli.ExitCodes,
 		Example: "  eggs bench --callers 256 --count 20000\n  eggs bench --dir /mnt/eggs --callers 16 --size 1024",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			for _, p := range strings.Fields(strings.ReplaceAll(pids, ",", " ")) {
+			for p := range strings.FieldsSeq(strings.ReplaceAll(pids, ",", " ")) {
 				n, err := strconv.Atoi(p)
 				if err == nil {
 					_, err = os.Stat(fmt.Sprintf("/proc/%d/stat", n))
