@@ -112,7 +112,7 @@ func _(x *client.Config) {
 	is[**slog.Logger](&x.Logger)
 	is[*time.Duration](&x.Timeout)
 	is[*wire.Network](&x.Network)
-	is[*bool](&x.Lease, &x.WriteBehind, &x.NoAtime)
+	is[*bool](&x.Lease, &x.LeaseOnDemand, &x.WriteBehind, &x.NoAtime)
 	is[*int64](&x.StreamMemory)
 }
 
