@@ -2,6 +2,8 @@
 # updates.sh MODULE...: lists newer releases of the direct dependencies, and runs govulncheck. It fails on a known
 # vulnerability, and if the check could not be made. VULNDB is the URL of another database, such as file:///DIR.
 set -euo pipefail
+# In a workspace, Go would add the checksums of the whole module graph to go.work.sum, and list the root's dependencies again.
+export GOWORK=off
 go=${GO:-go} work=$(mktemp -d) result=0
 trap 'rm -rf "$work"' EXIT
 for module; do
