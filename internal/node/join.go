@@ -79,7 +79,7 @@ func (n *Node) trySeeds(seeds []string) (answers []seedAnswer, err error) {
 				})
 			}
 		}
-		if errors.Is(a.err, eggs.Version) { // the refusal of a node of 0.9 names no release
+		if errors.Is(a.err, eggs.Version) { // a seed's refusal for its cluster's protocol names no release
 			st, _ := n.prober().StatusAt(n.ctx, addr)
 			return nil, cmp.Or(wire.CheckSpoken(st.GetFacts().GetProtocol()), a.err)
 		}

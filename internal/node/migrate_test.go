@@ -70,7 +70,8 @@ func TestMigrationDecision(t *testing.T) {
 				}
 				return
 			}
-			for _, words := range []string{c.refusal, "release 0.4", "to release 0.9", "EGGS_MIGRATE=true"} {
+			advice := "upgrade to " + wire.ReleaseOf(wire.MinVersion)
+			for _, words := range []string{c.refusal, "release 0.4", advice, "EGGS_MIGRATE=true"} {
 				if !errors.Is(err, eggs.Version) || !strings.Contains(err.Error(), words) {
 					t.Errorf("got %v, want %q", err, words)
 				}

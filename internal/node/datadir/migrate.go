@@ -104,6 +104,9 @@ func (s Setup) askPeers(ctx context.Context, id *Identity, key *auth.Key) []peer
 //
 // It follows a cluster that has gone ahead while the node was down. It follows a peer that has only begun to migrate
 // unless an old node runs too: the operator may have gone back to the old release, which needs this node.
+//
+// A node of the release before answers, and counts as old while its cluster is below wire.MinVersion. It then holds an
+// older protocol, or is in a migration of its own. In both cases it would exit at this node's first entry.
 func decideMigration(answers []peerAnswer, allowed config.Upgrade) (protocol uint32, refusal string) {
 	var ofCluster, ofPeer uint32
 	var oldPeer string
@@ -113,7 +116,7 @@ func decideMigration(answers []peerAnswer, allowed config.Upgrade) (protocol uin
 		switch {
 		case errors.Is(a.err, eggs.Version):
 			oldPeer = "the node at " + a.addr + " still runs an older release"
-		case a.status != nil && a.status.Protocol == 0: // it is of 0.9, or has not said what it is
+		case a.status != nil && a.status.Protocol <= wire.MinVersion:
 			oldPeer = "the node at " + a.addr + " has not finished its upgrade to " + wire.ReleaseOf(wire.MinVersion)
 		case a.status == nil && len(silent) < maxSilentNamed:
 			silent = append(silent, display.Failure(a.addr, a.err))
@@ -124,7 +127,7 @@ func decideMigration(answers []peerAnswer, allowed config.Upgrade) (protocol uin
 		return ofCluster, ""
 	case oldPeer != "":
 		return 0, oldPeer
-	case ofPeer >= wire.MinVersion:
+	case ofPeer > wire.MinVersion:
 		return ofPeer, ""
 	case !allowed.Migrate && len(silent) > 0:
 		return 0, "no other node reports a newer protocol (" + strings.Join(silent, "; ") + ")"
