@@ -87,7 +87,7 @@ func listConnections(ctx context.Context, c *client.Client, q *wire.ListClients)
 func clientsOf(connections []*wire.ClientConnection, self uint64) []ConnectedClient {
 	type identity struct {
 		process, key uint64
-		address      string // of a program before 0.2, which names no process; a node of 0.9 may have one
+		address      string // of a connection that names no process, such as a probe
 	}
 	var all []ConnectedClient
 	index := map[identity]int{}

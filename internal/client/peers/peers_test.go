@@ -7,8 +7,8 @@ import (
 	"eggsfs/wire"
 )
 
-// TestClientsOf: a client is listed once however many nodes it talks to. Programs before 0.2 do not describe
-// themselves, and are listed by address and key: a node of 0.9 admits them, and ok-to-stop must name them.
+// TestClientsOf: a client is listed once however many nodes it talks to. Probes name no process, and are
+// listed by address and key.
 func TestClientsOf(t *testing.T) {
 	mount := &wire.Process{Id: 1, Host: "h", Program: "eggsfuse", Pid: 7, MountPoint: []byte("/mnt")}
 	got := clientsOf([]*wire.ClientConnection{

@@ -17,10 +17,16 @@ import (
 // maxNamedPrograms is how many programs a refusal names.
 const maxNamedPrograms = 20
 
+// mayAdmitOldPrograms reports whether a node may be of the release before. No such node is left once the cluster has
+// switched. Until then a status does not say which protocols its node speaks, so every other build counts.
+func mayAdmitOldPrograms(n *wire.NodeStatus) bool {
+	return n.Protocol <= wire.MinVersion && n.Version != eggs.BuildVersion
+}
+
 // checkPrograms refuses while programs are connected that an upgraded node would turn away. Only a node of the release
-// before admits them, and that reports no protocol in its status.
+// before admits them.
 func (v *View) checkPrograms(ctx context.Context, r *StopReport) {
-	if !slices.ContainsFunc(v.status.Nodes, func(n *wire.NodeStatus) bool { return n.Protocol == 0 }) {
+	if !slices.ContainsFunc(v.status.Nodes, mayAdmitOldPrograms) {
 		return
 	}
 	all, unanswered, err := peers.List(ctx, v.client)

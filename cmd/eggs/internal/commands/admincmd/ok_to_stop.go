@@ -25,7 +25,7 @@ given the nodes, disks and blocks that are missing already:
 It warns if too few disks of a storage class would be left: writes then fail in directories
 whose policy names that class. A warning does not change the exit code.
 
-While a node of release 0.9 is left, it also refuses if programs of 0.8 or earlier are connected,
+While a node of release 0.10 is left, it also refuses if programs of 0.9 are connected,
 and names them: an upgraded node turns them away, and such a mount then loses its open files.
 That check needs the cluster key.
 
