@@ -173,12 +173,12 @@ func TestGreetingMustAgreeWithTLS(t *testing.T) {
 	})
 }
 
-// TestGreetingOfLastRelease: release 0.9 is a peer until the cluster has switched. A node that has migrated alone must
-// not lead such peers, since they would exit at its first entry.
+// TestGreetingOfLastRelease: the last release is a peer until the cluster has switched. A node that has migrated alone
+// must not lead such peers, since they would exit at its first entry.
 func TestGreetingOfLastRelease(t *testing.T) {
 	for cluster, want := range map[uint32]error{wire.MinVersion: nil, wire.MaxVersion: eggs.Version} {
 		h := &Host{cfg: Config{Node: 1, Cluster: testClusterID, Version: func() uint32 { return cluster }}}
-		g := greeting{version: 3, cluster: testClusterID, from: 6, to: 1}
+		g := greeting{version: uint16(wire.MinVersion), cluster: testClusterID, from: 6, to: 1}
 		r := bufio.NewReader(bytes.NewReader(appendFrame(nil, frameHello, 0, 0, g.append)))
 		if _, err := h.readGreeting(r, frameHello); !errors.Is(err, want) {
 			t.Errorf("at protocol %d: %v, want %v", cluster, err, want)
