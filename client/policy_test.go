@@ -53,30 +53,28 @@ func TestChangeable(t *testing.T) {
 // TestPolicyOfUnusedDirectory: each multipart upload set the retention of its new directory, which made all garbage
 // collectors revisit every directory that retains anything. A directory that has been used must still tell them.
 func TestPolicyOfUnusedDirectory(t *testing.T) {
-	for _, protocol := range []uint32{wire.MinVersion, wire.MaxVersion} {
-		w, c := newCluster(t, memcluster.Config{Protocol: protocol})
-		dir := mkdir(t, c, eggs.Root, "new")
-		check := func(state string, keep time.Duration, wantNotice bool) {
-			t.Helper()
-			before := w.Count(wire.MethodCdc)
-			must(t, c.SetPolicy(bg, dir, memcluster.Policy(keep, 0), 0))
-			if told := w.Count(wire.MethodCdc) > before; told != wantNotice {
-				t.Errorf("protocol %d, %s: the collectors are told: %v", protocol, state, told)
-			}
-			if p, err := c.Policies(bg, dir); err != nil || p.Snapshot.KeepFor != keep {
-				t.Errorf("protocol %d, %s: the policy is %+v: %v", protocol, state, p.Snapshot, err)
-			}
+	w, c := newCluster(t, memcluster.Config{})
+	dir := mkdir(t, c, eggs.Root, "new")
+	check := func(state string, keep time.Duration, wantNotice bool) {
+		t.Helper()
+		before := w.Count(wire.MethodCdc)
+		must(t, c.SetPolicy(bg, dir, memcluster.Policy(keep, 0), 0))
+		if told := w.Count(wire.MethodCdc) > before; told != wantNotice {
+			t.Errorf("%s: the collectors are told: %v", state, told)
 		}
-		for _, keep := range []time.Duration{time.Hour, time.Minute} {
-			check("new", keep, protocol < wire.UnusedDirVersion)
+		if p, err := c.Policies(bg, dir); err != nil || p.Snapshot.KeepFor != keep {
+			t.Errorf("%s: the policy is %+v: %v", state, p.Snapshot, err)
 		}
-		put(t, c, dir, "f", nil)
-		check("with a file", time.Hour, true)
-		must(t, c.Unlink(bg, dir, "f", 0))
-		check("with an old version", 0, true)
-		collectAll(t, c)
-		check("emptied", time.Hour, true) // a file that had a hard link here may follow its policy
 	}
+	for _, keep := range []time.Duration{time.Hour, time.Minute} {
+		check("new", keep, false)
+	}
+	put(t, c, dir, "f", nil)
+	check("with a file", time.Hour, true)
+	must(t, c.Unlink(bg, dir, "f", 0))
+	check("with an old version", 0, true)
+	collectAll(t, c)
+	check("emptied", time.Hour, true) // a file that had a hard link here may follow its policy
 }
 
 // TestFreshPolicies: a mount need not refuse a change for seconds after somebody has allowed it.

@@ -206,8 +206,8 @@ func TestUploadTellsNoCollector(t *testing.T) {
 	}
 }
 
-// TestCompleteBesidePlan: one request has found no plan. Another, as of a gateway of 0.9, then stores a plan with a
-// different part, and joins it. Only one may succeed.
+// TestCompleteBesidePlan: one request has found no plan. Another then stores a plan with a different part,
+// and joins it. Only one may succeed.
 func TestCompleteBesidePlan(t *testing.T) {
 	u := newUploads(t)
 	id := u.begin("a")

@@ -18,9 +18,6 @@ func TestFileSafety(t *testing.T) {
 		says   string
 	}{
 		{"all is well", func(scene, *wire.Safety) {}, Healthy, ""},
-		{"a node's own sentence", func(s scene, _ *wire.Safety) {
-			s.Nodes[0].Problems = []*wire.Problem{{What: "the shards that node a leads have lost files: 2"}}
-		}, Healthy, ""},
 		{"a node's note", func(s scene, _ *wire.Safety) { s.Nodes[1].Notes = []string{"slow"} }, Healthy, "slow"},
 		{"lost, perhaps in snapshots only", func(_ scene, x *wire.Safety) { x.Lost = two }, Unavailable, "'eggs fsck'"},
 		{"lost", func(_ scene, x *wire.Safety) { x.Lost = two }, Unavailable, "2 files (2.0 KiB) lost"},

@@ -90,8 +90,8 @@ func (w *mapNodes) newClient(t *testing.T, ip string, moreSeeds ...string) (*Cli
 	return c, watcher
 }
 
-// TestClusterMustHaveSwitched: nodes of 0.9 accept the hello while their cluster is still at the protocol of 0.8, whose
-// entries lack what this client relies on. The client refuses their map at once, even if a seed is down.
+// TestClusterMustHaveSwitched: nodes of the last release accept the hello while their cluster still holds an older
+// protocol, whose entries lack what this client relies on. It refuses their map at once, even if a seed is down.
 func TestClusterMustHaveSwitched(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c, watcher := startMapNodesAt(t, 0, wire.MinVersion-1).newClient(t, "10.0.1.1", "10.0.0.99:1")

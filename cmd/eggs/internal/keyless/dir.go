@@ -136,9 +136,6 @@ func (d *Dir) EntriesAt(_ context.Context, at eggs.Time, f func(undelete.Version
 		return Fail("list", d.path, err)
 	}
 	entries, err := os.ReadDir(d.pathIn(at.String()+fileattr.PartialSuffix, ""))
-	if errors.Is(err, fs.ErrNotExist) { // a mount of 0.9 knows no suffix, and refuses no time
-		entries, err = os.ReadDir(d.PathAt(at, ""))
-	}
 	for _, e := range entries {
 		kind := eggs.KindFile
 		switch e.Type() {
