@@ -36,7 +36,6 @@ metadata:
   {{- include "eggsfs.metadata" $id | nindent 2 }}
   annotations: # for check-upgrade.yaml
     eggsfs/claims: {{ include "eggsfs.claims" . | quote }}
-    eggsfs/chart: {{ quote .Chart.Version }} # without it, the chart of 0.9 takes the image for that of 0.3
 spec:
   replicas: {{ $nodes.replicas }}
   serviceName: {{ $name }}
