@@ -31,11 +31,12 @@ func (c oldCluster) announce(protocol uint32) {
 	}
 }
 
-// TestMigrationEqualsSteps: one entry of protocol 32 raises an old cluster although no node has announced it, and
-// leaves the facts that the upgrades through all protocols would.
+// TestMigrationEqualsSteps: one entry of the newest protocol raises an old cluster although no node has announced it,
+// and leaves the facts that the upgrades through all protocols would.
 func TestMigrationEqualsSteps(t *testing.T) {
-	const target, upgradedAt = wire.MigrationVersion, 1 << 40
-	for _, from := range []uint32{2, wire.MirrorsVersion, wire.ReadTimesVersion, 30} {
+	const upgradedAt = 1 << 40
+	target := wire.MaxVersion
+	for _, from := range []uint32{2, wire.MirrorsVersion, wire.ReadTimesVersion, wire.MinVersion - 1} {
 		t.Run(fmt.Sprint(from), func(t *testing.T) {
 			stepped, jumped := newOldCluster(t, from), newOldCluster(t, from)
 			before := jumped.m.Facts()
@@ -87,7 +88,7 @@ func TestMigrationEqualsSteps(t *testing.T) {
 	}
 }
 
-// TestNoMigration: entries before protocol 32 raise no cluster, since release 0.9 applies them too. Neither does an
+// TestNoMigration: entries before protocol 32 raise no cluster, as in the releases that wrote them. Neither does an
 // entry of the cluster's own protocol, or one before any node has announced its protocol.
 func TestNoMigration(t *testing.T) {
 	const released = wire.MigrationVersion - 1

@@ -165,7 +165,7 @@ func TestHelloRefusals(t *testing.T) {
 		words  string
 	}{
 		{"a newer protocol", func(d *DialConfig) { d.Hello.MinVersion, d.Hello.MaxVersion = 97, 99 }, eggs.Version, "needs a newer release"},
-		{"an older protocol", func(d *DialConfig) { d.Hello.MinVersion, d.Hello.MaxVersion = 0, 0 }, eggs.Version, "needs release 0.9"},
+		{"an older protocol", func(d *DialConfig) { d.Hello.MinVersion, d.Hello.MaxVersion = 0, 0 }, eggs.Version, "needs " + ReleaseOf(MinVersion)},
 		{"another cluster", func(d *DialConfig) { d.Hello.Cluster = 0xC2 }, eggs.WrongCluster, "00000000000000c2"},
 		{"another cluster was meant", func(d *DialConfig) { d.Hello.Cluster, d.WantCluster = 0, 0xC2 }, eggs.WrongCluster, "was meant"},
 		{"another node was meant", func(d *DialConfig) { d.WantNode = 0xB7 }, eggs.WrongCluster, "00000000000000b7"},

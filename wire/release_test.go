@@ -21,16 +21,16 @@ func TestOldProgramIsNamed(t *testing.T) {
 	for want, old := range map[string]*Hello{
 		`the node ("v1") is of release 0.4 (protocol 22), and the client`: {MaxVersion: 22, Software: "v1", Error: refusal},
 		"the client is of release 0.0 (protocol 2)":                       {MaxVersion: 2},
-		"the client is of release 0.8 (protocol 30)":                      {MaxVersion: 30},
+		"the client is of " + ReleaseOf(oldest-1):                         {MaxVersion: oldest - 1},
 	} {
 		old.MinVersion = 2
 		err := checkHello(NewHello(0, 0, ""), old)
 		if !errors.Is(err, eggs.Version) || !strings.Contains(err.Error(), want) ||
-			!strings.Contains(err.Error(), "needs release 0.9") {
+			!strings.Contains(err.Error(), "needs "+ReleaseOf(oldest)) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
-	if err := checkHello(NewHello(0, 0, ""), &Hello{MinVersion: 2, MaxVersion: 31}); err != nil {
-		t.Errorf("release 0.9: %v", err)
+	if err := checkHello(NewHello(0, 0, ""), &Hello{MinVersion: oldest - 1, MaxVersion: oldest}); err != nil {
+		t.Errorf("the last release: %v", err)
 	}
 }
