@@ -24,6 +24,7 @@ import (
 	"eggsfs/cmd/eggs/internal/commands/topcmd"
 	"eggsfs/eggs"
 	"eggsfs/internal/settings/aliases"
+	"eggsfs/internal/settings/flaghelp"
 )
 
 func main() {
@@ -90,6 +91,7 @@ A relative path is a path on a mount of that cluster.
 		}
 	}
 	aliases.Add(root)
+	flaghelp.OmitSwitchValues(root)
 	o.ResolveFirst(root)
 	root.SetHelpCommandGroupID("tools")
 	root.SetCompletionCommandGroupID("tools")

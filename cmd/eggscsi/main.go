@@ -20,6 +20,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/coredump"
 	"eggsfs/internal/display"
+	"eggsfs/internal/settings/flaghelp"
 )
 
 const (
@@ -61,6 +62,7 @@ func run(ctx context.Context, args []string) int {
 		},
 	}
 	root.AddCommand(controllerCommand(log), nodeCommand(log), mounterCommand(log), probeCommand())
+	flaghelp.OmitSwitchValues(root)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	if err == nil {

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/settings/flaghelp"
 )
 
 // Exit codes, as documented in the help.
@@ -56,6 +57,7 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	}
 	root.AddCommand(runCommand(), verifyCommand(), listCommand(), judgeCommand(), totalCommand(), mutantsCommand(),
 		availabilityCommand(), alertsCommand(), mirrorCommand(), mountCommand())
+	flaghelp.OmitSwitchValues(root)
 	return root
 }
 

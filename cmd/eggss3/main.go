@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/coredump"
 	"eggsfs/internal/display"
 	"eggsfs/internal/settings/aliases"
+	"eggsfs/internal/settings/flaghelp"
 )
 
 // Exit codes, as the help says them.
@@ -117,6 +118,7 @@ func newRoot() *cobra.Command {
 	s.addFlags(root)
 	root.AddCommand(userCommand(s), bucketCommand(s))
 	aliases.Add(root)
+	flaghelp.OmitSwitchValues(root)
 	return root
 }
 

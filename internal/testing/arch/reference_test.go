@@ -34,7 +34,7 @@ type option struct{ name, kind, says, preset string }
 
 var (
 	flagLine   = regexp.MustCompile(`(?m)^  (-\w,|   ) --.*$`)
-	optionLine = regexp.MustCompile(`(?m)^ +(-\w, )?--([\w-]+)(?: (\S+)|\[=true\|false\])?  +(.*)$`)
+	optionLine = regexp.MustCompile(`(?m)^ +(-\w, )?--([\w-]+)(?: (\S+))?  +(.*)$`)
 	presetOf   = regexp.MustCompile(` \(default:? ?("?)(.*?)"?\)$`)
 )
 
@@ -351,7 +351,6 @@ func misunderstood(help map[string]string, makefile, command string) string {
 			text = help[name]
 		}
 	}
-	text = strings.ReplaceAll(text, "[=true|false]", "")
 	for _, w := range rest {
 		if w == "--" {
 			break

@@ -114,7 +114,7 @@ func (w *writer) run(args ...string) (string, error) {
 var (
 	titleLine   = regexp.MustCompile(`^([A-Z][A-Za-z ]*):\n`)
 	commandLine = regexp.MustCompile(`(?m)^  ([\w-]+) +(.*)$`)
-	flagLine    = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+)(?: (\w+)|\[=true\|false\])? {2,}(.*)$`)
+	flagLine    = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+)(?: (\w+))? {2,}(.*)$`)
 	lastLine    = regexp.MustCompile(`(?m)^Use "[^"]*" for more information.*$`)
 )
 
