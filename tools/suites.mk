@@ -206,7 +206,7 @@ sim-years-mutants: #- plant known bugs in the handling of absent disks, corrupti
 sim-safety: #- check for RUNS (20) seeds that a healthy status means that all files are safe (a minute)
 	@for s in $$(seq $(or $(RUNS),20)); do EGGS_SEED=$$s $(GO) test ./internal/testing/whole -count=1 -run HealthyMeansSafe || exit 1; done
 
-bench-standard: build #- compare this build with the last release, or BENCH_BASELINE=0.9 or a folder of programs; prints a table and the regressions, writes bin/bench.json (over an hour, as root; BENCH_SHORT=1: one small trial)
+bench-standard: build #- compare this build with the last release, or BENCH_BASELINE=0.10 or a folder of programs; prints a table and the regressions, writes bin/bench.json (over an hour, as root; BENCH_SHORT=1: one small trial)
 	@tools/needs.sh fusermount3 ip git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench
 

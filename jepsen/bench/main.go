@@ -24,7 +24,7 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
   --bin DIR      the binaries (default: the folder of this one)
   --json FILE    the same as JSON (default: bench.json in --bin)
   --baseline X   what this build is compared with (BENCH_BASELINE): a folder with eggs, eggsnode and eggsfuse, a release
-                 such as 0.9, which is built from the checkout in the current folder, or none (default: last, the
+                 such as 0.10, which is built from the checkout in the current folder, or none (default: last, the
                  newest release; with --peers none)
   --short        a fraction of the work, too little to judge (BENCH_SHORT=1)
   --trials N     trials of each measurement; the median is shown (BENCH_TRIALS, default 5, with --short 1). With 5 or
