@@ -7,6 +7,7 @@ package replay
 import (
 	"compress/gzip"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -29,6 +30,9 @@ const AsRecorded = 0
 type Machine struct {
 	Oldest uint32 // the first protocol to replay; 0 means 1
 	Newest uint32 // the protocol of the binary that made the recording
+	// Covered is the Newest of an earlier recording of the same entries. The replays that end at or below it are left
+	// to that recording, except one in which its entries follow an entry of Newest.
+	Covered uint32
 	// Upgrades adds replays in which the protocol rises halfway: by one step to each protocol, and from Oldest to
 	// Newest. It also adds one with the recorded protocols.
 	Upgrades bool
@@ -48,7 +52,10 @@ type pass struct {
 func (m Machine) passes(n int) []pass {
 	var list []pass
 	oldest := max(m.Oldest, 1)
-	for protocol := oldest; protocol <= m.Newest; protocol++ {
+	if m.Covered != 0 {
+		list = append(list, pass{before: m.Newest, after: m.Covered, split: 1})
+	}
+	for protocol := max(oldest, m.Covered+1); protocol <= m.Newest; protocol++ {
 		list = append(list, pass{after: protocol}, pass{before: m.Newest, after: protocol, split: 1})
 		if m.Upgrades {
 			list = append(list, pass{before: protocol - 1, after: protocol, split: n / 2})
@@ -113,6 +120,21 @@ func Read(t *testing.T, file string) []Log {
 		t.Fatalf("%s has no logs", file)
 	}
 	return logs
+}
+
+// Record writes a new recording of logs, with the checksums that this binary gives. It replaces no file.
+func (m Machine) Record(t *testing.T, file string, logs []Log) {
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	require.NoError(t, err)
+	z, err := gzip.NewWriterLevel(f, gzip.BestCompression)
+	require.NoError(t, err)
+	for _, log := range logs {
+		fmt.Fprintf(z, "log %d\n", log.Group)
+		for i, sum := range m.Checksums(log.Group, log.Entries) {
+			fmt.Fprintf(z, "%x %x\n", log.Entries[i], sum)
+		}
+	}
+	require.NoError(t, errors.Join(z.Close(), f.Close()))
 }
 
 // Check replays the logs of a recording, and reports the first entry of each whose checksum differs.
