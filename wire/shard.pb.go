@@ -11399,7 +11399,7 @@ type Entries struct {
 	// Only with at. Since version 32.
 	// The latest end of a version whose edge retention or a purge has removed. A listing of an earlier time may lack names.
 	ExpiredUntil int64 `protobuf:"varint,6,opt,name=expired_until,json=expiredUntil,proto3" json:"expired_until,omitempty"`
-	// expired_until omits the removals up to this time. 1: it omits none that matters to at. 0: the node is older.
+	// expired_until omits the removals up to this time. 1: it omits none that matters to at.
 	RecordedSince int64 `protobuf:"varint,7,opt,name=recorded_since,json=recordedSince,proto3" json:"recorded_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
