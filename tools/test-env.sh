@@ -1,7 +1,7 @@
 #!/bin/bash
 # test-env.sh PROGRAM ARGUMENTS...: runs a test binary for go test -exec, in the folder of its package. Syncs, garbage
-# collection and page faults are a quarter of the tests' processor time, so make check avoids them where they are not the
-# subject.
+# collection and page faults are a quarter of the tests' processor time, so this avoids them where they are not the
+# subject. It records the time of the tests in the file $EGGS_TIMES.
 unset GOGC
 export GODEBUG=madvdontneed=0${GODEBUG:+,$GODEBUG}
 
@@ -11,13 +11,16 @@ case $PWD in
 esac
 
 memory=/dev/shm need_kib=$((8 << 20))
-case $PWD in
-*/blockd | */blockstore/* | */raftlog | */filecache | */jepsen/*) ;; # these test the use of a file system
-*)
+use_memory() {
   free_kib=$(df --output=avail -k $memory 2>/dev/null | tail -1)
   if [ "${free_kib:-0}" -ge $need_kib ] && ! findmnt -no OPTIONS $memory | grep -qw noexec; then
     export TMPDIR=$memory
   fi
-  ;;
+}
+case $PWD in
+*/jepsen/scenario/upgrade | */jepsen/scenario/growth) use_memory ;;
+*/blockd | */blockstore/* | */raftlog | */filecache | */jepsen/*) ;; # these test the use of a file system
+*) use_memory ;;
 esac
-exec "$@"
+if [ -z "$EGGS_TIMES" ]; then exec "$@"; fi
+. "${0%/*}/timed.sh" "$EGGS_TIMES" "test ${PWD#"${0%/tools/*}"/}" "$@"

@@ -13,7 +13,7 @@ TAGS      := e2e,grow,guards,kubernetes,mutants,nfs,programs,s3,upgrade
 MODULES   := . $(S3) $(CSI)
 # Go skips the folder in ./... for its underscore.
 PATCHED   := $(GO) run ./internal/testing/mutants/overlay $(BIN)/_patched
-PHASE     := $(CURDIR)/tools/phase.sh $(RESULTS)/phases
+TIMES     := $(RESULTS)/times
 SUBMAKE   := $(MAKE) --no-print-directory
 # They start in this order. Those that wait much run beside main or lint, which use any processor time that is left.
 CHECKS    := check-main check-s3 check-csi check-upgrade check-lint check-faults check-race check-kernel
@@ -24,34 +24,42 @@ CHECKS    := check-main check-s3 check-csi check-upgrade check-lint check-faults
 # compiler, and programs compile and link faster without debug information. The packages have their own flags.
 SAME_FLAGS := build build-main build-s3 build-csi cluster test check $(CHECKS) lint explore race golden kernel-test \
   upgrade kubernetes-test guards mutants fuzz $(SUITES)
+DEV_FLAGS  := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-s
 export GOWORK = off
 $(SAME_FLAGS): export GOWORK = auto
 $(SAME_FLAGS): export CGO_ENABLED = 0
-$(SAME_FLAGS): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-s
+$(SAME_FLAGS): export GOFLAGS := $(DEV_FLAGS)
 build-main build-s3 build-csi cluster: LDFLAGS += -s
 # Compilers, linkers and linters spend much of their time collecting garbage.
 build build-main build-s3 build-csi test check lint explore: export GOGC = 400
-test: export GODEBUG = madvdontneed=0
 
-# Where the packages alone keep all processors busy, a compiler with one thread and no early collection takes an eighth less.
-TOOLEXEC := $(if $(filter 1 2,$(shell nproc)),-toolexec 'env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB')
+# These two record the CPU time of each compiler, linker and test binary, also where a test builds programs.
+test check: export EGGS_TIMES = $(TIMES)
+test check $(CHECKS) lint: export EGGS_PROCESSORS := $(shell nproc)
+test check $(CHECKS) lint: export GOFLAGS := $(DEV_FLAGS) -toolexec=$(CURDIR)/tools/go-tool.sh
+# $(call phase,NAME) records that of the command after it.
+phase = $(CURDIR)/tools/timed.sh $(TIMES) 'phase $(1)'
 
 # $(call gotest,NAME,ARGUMENTS) runs go test and records its results. -vet=off: make lint does that.
 gotest = mkdir -p $(RESULTS) && $(TOOLS)/gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
-  --jsonfile $(RESULTS)/$(1).json -- -vet=off $(TOOLEXEC) $(2)
+  --jsonfile $(RESULTS)/$(1).json -- -vet=off $(2)
 # $(call gate,NAME,ARGUMENTS) also fails if a test is skipped.
 gate = $(call gotest,$(1),$(TESTEXEC) $(TESTFLAGS) $(2)) && $(CURDIR)/tools/skipped.sh --fail $(RESULTS)/$(1).json
 
 $(TOOLS)/gotestsum: PACKAGE = gotest.tools/gotestsum
-$(TOOLS)/staticcheck: PACKAGE = honnef.co/go/tools/cmd/staticcheck
+$(TOOLS)/staticcheck: PACKAGE = ./staticcheck
+$(TOOLS)/staticcheck: $(wildcard tools/staticcheck/*.go)
 $(TOOLS)/gofumpt: PACKAGE = mvdan.cc/gofumpt
 $(addprefix $(TOOLS)/,gotestsum staticcheck gofumpt): tools/go.mod
-	@$(GO) build -C tools -o $@ $(PACKAGE)
+	@mkdir -p $(RESULTS) && $(GO) build -C tools -o $@ $(PACKAGE)
 
 # A run of some packages has a record of its own, which must not become the TESTED of make check.
+# Go reuses no result of a test that runs by -exec, so only UNCACHED=1 has those settings, and records the tests' times.
+test: export GODEBUG = madvdontneed=0
 test: RECORD = $(if $(PKG),packages,short)
-test: $(TOOLS)/gotestsum ## run the quick tests, or those of PKG (./client); needs only Go, and no root (up to 5 minutes; 9 the first time)
-	@$(call gotest,$(RECORD),-short $(or $(PKG),./...))
+test: $(TOOLS)/gotestsum ## run the quick tests, or those of PKG (./client); needs only Go, and no root (up to 4 minutes; 11 the first time)
+	@mkdir -p $(RESULTS) && : >$(TIMES)
+	@$(call gotest,$(RECORD),$(if $(UNCACHED),$(TESTEXEC)) -short $(or $(PKG),./...))
 	@echo; tools/skipped.sh $(RESULTS)/$(RECORD).json
 	@echo "Also left out: most seeds of the random tests, the S3 gateway, the CSI driver, the Helm chart, the linters,"
 	@echo "the fault harness and the upgrade test. To run everything, as root: make deps check"
@@ -79,17 +87,16 @@ check: export EGGS_RUNS =
 check: ## run everything that gates a change, and fail on a skipped test (40 minutes, as root, after make deps)
 	@[ "$$(id -u)" = 0 ] || { echo "make check needs root, for mounts and network namespaces. make test does not." >&2; exit 1; }
 	@tools/needs.sh $(PROGRAMS) $(C_COMPILER) promtool helm qemu-system-x86_64
-	@mkdir -p $(RESULTS) && : >$(RESULTS)/phases && touch $(RESULTS)/check-began
-	+@$(GIVE_BACK) $(PHASE) build $(SUBMAKE) build $(TOOLS)/gotestsum
+	@mkdir -p $(RESULTS) && : >$(TIMES) && touch $(RESULTS)/check-began
+	+@$(GIVE_BACK) $(call phase,build) $(SUBMAKE) build $(TOOLS)/gotestsum
 	@# Two at a time, because many tests mostly wait.
-	+@$(GIVE_BACK) EGGS_TEST_BIN=$(abspath $(BIN)) $(PHASE) all-checks $(SUBMAKE) -k -j2 $(CHECKS:%=timed-%) || \
-	  { cat $(RESULTS)/phases; exit 1; }
+	+@$(GIVE_BACK) EGGS_TEST_BIN=$(abspath $(BIN)) $(SUBMAKE) -k -j2 $(CHECKS:%=timed-%)
 	@echo; echo "The slowest tests:"
 	@find $(RESULTS) -maxdepth 1 -name '*.json' -newer $(RESULTS)/check-began -exec cat {} + | $(TOOLS)/gotestsum tool slowest --num 20 --jsonfile -
-	@echo; cat $(RESULTS)/phases
+	@echo; echo "To see where the CPU time has gone: tools/times.sh $(TIMES)"
 
 timed-check-%:
-	+@$(PHASE) $* $(SUBMAKE) -o build check-$*
+	+@$(call phase,$*) $(SUBMAKE) -o build check-$*
 
 check-main check-s3 check-csi check-upgrade check-race: $(TOOLS)/gotestsum
 
@@ -117,9 +124,9 @@ check-lint: lint
 # The tests in which requests overlap. Under the race detector, all tests of these packages would take 11 minutes.
 # The timers of a synctest bubble share one race context, so the detector can crash on several processors: golang/go#78156.
 RACE_SAMPLE := ^Test(Sharing$$|.*(Concurren|Parallel|Race|Recall|Shutdown|Poll))//^mixed$$
-# This is the only check that compiles Pebble with cgo, as make install does.
+# This is the only check that compiles Pebble with cgo, as make install does. Its zstd library takes minutes to optimize.
 check-race:
-	@export CGO_ENABLED=1; $(call gate,race,-race -cpu 1 -run '$(RACE_SAMPLE)' -skip ConcurrentStreams \
+	@export CGO_ENABLED=1 CGO_CFLAGS=-O0; $(call gate,race,-race -cpu 1 -run '$(RACE_SAMPLE)' -skip ConcurrentStreams \
 	  ./client ./internal/mount/vfs ./internal/testing/mounts)
 
 DEBIAN_KERNEL := $(TOOLS)/kernel
@@ -145,7 +152,7 @@ lint: $(TOOLS)/staticcheck $(TOOLS)/gofumpt ## run gofumpt, vet and staticcheck 
 	@files=$$(git ls-files -co --exclude-standard '*.go' ':!*.pb.go') && out=$$($(TOOLS)/gofumpt -l $$files) || exit 1; \
 	  [ -z "$$out" ] || \
 	  { echo "not formatted by gofumpt:"; echo "$$out"; exit 1; }
-	@for module in $(MODULES); do \
+	@for module in $(MODULES) tools; do \
 	  (cd $$module && $(GO) vet -tags $(TAGS) ./... && $(TOOLS)/staticcheck -tags $(TAGS) ./...) || exit 1; done
 	@# The planted bugs must compile. Nothing runs this build, so it has only their packages, without optimization.
 	@overlay=$$($(PATCHED)) && packages=$$(grep -oP '[^"]+(?=/patched\.go":)' $$overlay) && \

@@ -5,6 +5,7 @@
 package releases
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -74,18 +75,19 @@ func Find(root, name string) (Release, error) {
 // complete.
 const buildScript = `git archive "$1" | tar x -C "$2"
 	[ ! -d "$3" ] || exit 0
-	cd "$2"; go build -ldflags=-s -o "$3.new/" ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
+	rm -rf "$3.new"; cd "$2"; go build -ldflags=-s -o "$3.new/" ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
 	[ ! -d cmd/eggss3 ] || go build -C cmd/eggss3 -ldflags=-s -o "$3.new/" .
 	mv "$3.new" "$3"`
 
 // Build unpacks the release into source, the absolute path of an empty folder, and returns the folder of its programs.
-// They are kept in bin/releases of the checkout root for the next call.
+// They are kept for the next call: below $EGGS_RELEASES, or else in bin/releases of the checkout root.
 func (r Release) Build(ctx context.Context, root, source string) (bin string, err error) {
 	if err := exec.CommandContext(ctx, "git", "-C", root, "cat-file", "-e", r.Commit+"^{commit}").Run(); err != nil {
 		return "", fmt.Errorf("build release %s: git does not have commit %s (%w). If this is a shallow clone, "+
 			"get it with: git fetch --unshallow", r.Number, r.Commit, err)
 	}
-	bin, err = filepath.Abs(filepath.Join(root, "bin", "releases", r.Commit))
+	kept := cmp.Or(os.Getenv("EGGS_RELEASES"), filepath.Join(root, "bin", "releases"))
+	bin, err = filepath.Abs(filepath.Join(kept, r.Commit))
 	if err != nil {
 		return "", fmt.Errorf("build release %s: %w", r.Number, err)
 	}
