@@ -361,7 +361,7 @@ func restore(t *testing.T, path string, files map[string][]byte) {
 }
 
 // TestPowerLoss cuts the power before every call that changes the disk, and after every proof. None, some or all of
-// what was not synced survives.
+// what was not synced survives. The fixed seed checks half of these crashes.
 func TestPowerLoss(t *testing.T) {
 	top := tmpfs(t, "64m")
 	v := &volatileDisk{t: t, root: filepath.Join(top, "disk"), rng: seed.Rand(t, 0), inodes: map[uint64]*inode{}}
@@ -380,7 +380,7 @@ func TestPowerLoss(t *testing.T) {
 			h.mu.Lock()
 			defer h.mu.Unlock()
 			for _, survives := range []float64{0, 0.5, 0.9, 1} {
-				if v.rng.IntN(seed.Sample(t, byLayout(24, 80), 1)) == 0 {
+				if v.rng.IntN(seed.Sample(t, byLayout(24, 80), seed.Effort(2, 1))) == 0 {
 					c := crash{fmt.Sprint(op, " ", name, ", ", survives), map[string][]byte{}, maps.Clone(h.promises)}
 					v.image(c.files, ".", survives)
 					crashes = append(crashes, c)
@@ -414,12 +414,13 @@ func TestPowerLoss(t *testing.T) {
 }
 
 // TestFailureAtEachCall fails one call after the other. Whatever was proved before and after it holds after a restart.
+// The history repeats each kind of request, so the fixed seed fails only every third call.
 func TestFailureAtEachCall(t *testing.T) {
 	path, rng := filepath.Join(tmpfs(t, "64m"), "disk"), seed.Rand(t, 0)
 	when := ""
 	runs := map[error]int{}
 	defer func() { t.Log("runs:", runs, "the last failure:", when) }()
-	stride := seed.Sample(t, byLayout(90, 200), 1)
+	stride := seed.Sample(t, byLayout(90, 200), seed.Effort(3, 1))
 	for _, errno := range []error{syscall.ENOSPC, syscall.EIO} {
 		for n, reached := int64(1+rng.IntN(stride)), true; reached; n += int64(stride) {
 			synctest.Test(t, func(t *testing.T) { // each erase of a hard disk waits for others

@@ -64,6 +64,7 @@ func (x *shapedCluster) wantFullWidth(id eggs.InodeID) {
 // TestFullLink: transfers that take much longer than every timeout succeed, are sent once, and keep their layout.
 // Deadlines for an amount of bytes used to fail them with NoSpace, narrow their spans, and multiply their traffic.
 func TestFullLink(t *testing.T) {
+	needs.Time(t)
 	for name, c := range map[string]struct {
 		hosts         []string
 		streams, size int

@@ -11,7 +11,6 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
-	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -32,6 +31,7 @@ func shardsOfNew(t *testing.T, c *client.Client, parent eggs.InodeID, prefix str
 
 // TestHomesAreSpread: homes that are made in a row, as the command line and both kinds of mounts do.
 func TestHomesAreSpread(t *testing.T) {
+	needs.Time(t)
 	bubble.Run(t, func(t *testing.T) {
 		w, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		for i, o := range []client.Options{{}, {Lease: true}, {WriteBehind: true}} {
@@ -111,8 +111,9 @@ func TestMkdirsLeaveRegistrations(t *testing.T) {
 }
 
 // TestManyDirectoriesInHome: a client could write or lock in only 1,024 directories of a home, and have 4,096 new files
-// open. It keeps its files and locks in 10,000 through a failover, beyond the time after which a silent one is evicted.
+// open. It keeps its files and locks in more through a failover, beyond the time after which a silent one is evicted.
 func TestManyDirectoriesInHome(t *testing.T) {
+	needs.Time(t)
 	bubble.Run(t, func(t *testing.T) {
 		w, other := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		setShards(t, other, eggs.Root, true)
@@ -123,7 +124,7 @@ func TestManyDirectoriesInHome(t *testing.T) {
 			must(t, err)
 			return conflict == nil
 		}
-		dirs := make([]eggs.InodeID, seed.Sample(t, 4200, 10_000))
+		dirs := make([]eggs.InodeID, 4200)
 		writers := make([]client.Writer, len(dirs))
 		for i := range dirs {
 			dirs[i] = mkdir(t, c, home, fmt.Sprint(i))

@@ -13,6 +13,7 @@ import (
 	"eggsfs/internal/model/lease"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -28,6 +29,7 @@ func dirApart(t *testing.T, c client.API, parent, other eggs.InodeID) eggs.Inode
 
 // TestRandomFarFiles: caches agree with the shards while files are moved, linked and changed by any kind of client.
 func TestRandomFarFiles(t *testing.T) {
+	needs.Time(t)
 	for s := range seed.Runs(t, 6) {
 		bubble.Run(t, func(t *testing.T) {
 			randomFarFiles(t, memcluster.New(t, memcluster.Config{Network: inMemory(t)}), rand.New(rand.NewPCG(s, 1)))

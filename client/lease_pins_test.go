@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/model/lease"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 )
 
 // pinner is a mount whose kernel looks a directory up again and again.
@@ -46,6 +47,7 @@ func (p *pinner) cached() (name, permissions bool) {
 // TestChangesOutlastPins: when a change of a directory's name or permissions returns, no other kernel has the old
 // ones. That takes at most half a second, and other changes and the pinner's own ones don't wait.
 func TestChangesOutlastPins(t *testing.T) {
+	needs.Time(t)
 	type dirs struct{ parent, sub, elsewhere eggs.InodeID }
 	set := func(s client.SetAttr) func(*client.Client, dirs) error {
 		return func(c *client.Client, d dirs) error { _, err := c.SetAttr(bg, d.sub, s); return err }

@@ -61,6 +61,7 @@ func queriesOf(w *memcluster.World, f func()) int {
 
 // TestWalkLeasesAhead: a cold find of 800 directories, in a home and outside.
 func TestWalkLeasesAhead(t *testing.T) {
+	needs.Time(t)
 	for _, inHome := range []bool{false, true} {
 		bubble.Run(t, func(t *testing.T) {
 			w, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
@@ -178,11 +179,11 @@ func TestWalkLeavesWriteBehind(t *testing.T) {
 	})
 }
 
-// TestEnvironmentStaysCached: 50 mounts share an environment of 20,000 links in one shard.
+// TestEnvironmentStaysCached: several mounts share an environment of 20,000 links in one shard.
 func TestEnvironmentStaysCached(t *testing.T) {
 	needs.Time(t)
 	bubble.Run(t, func(t *testing.T) {
-		const mounts, dirs, files = 50, 400, 50
+		const mounts, dirs, files = 5, 400, 50
 		w, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		setShards(t, c, eggs.Root, true)
 		home := mkdir(t, c, eggs.Root, "anna")

@@ -11,6 +11,7 @@ import (
 	"eggsfs/internal/client/mirrors"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -56,6 +57,7 @@ func TestReplicaRefusesChanges(t *testing.T) {
 
 // TestFollowDuringWriteBehind: a volume that becomes a replica keeps all changes that write-behind has acknowledged.
 func TestFollowDuringWriteBehind(t *testing.T) {
+	needs.Time(t)
 	for i := range time.Duration(8) {
 		bubble.Run(t, func(t *testing.T) { followDuringWriteBehind(t, i*commitTime/3) })
 	}

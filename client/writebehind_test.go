@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -156,6 +157,7 @@ func TestBatchOrder(t *testing.T) {
 // TestPendingChangesAreAwaited: whatever depends on a pending change waits until it is committed: another client, Sync
 // and Close.
 func TestPendingChangesAreAwaited(t *testing.T) {
+	needs.Time(t)
 	for what, ask := range map[string]func(x *writeBehindTest) error{
 		"another client's look-up": func(x *writeBehindTest) error {
 			_, err := x.other.Lookup(bg, x.dir, "file")

@@ -8,12 +8,14 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
 // TestDirectoryTimesSurviveCommit: a directory keeps the times that write-behind has shown, for all clients. They moved
 // to those of the commit, so that tar(1) reported "file changed as we read it".
 func TestDirectoryTimesSurviveCommit(t *testing.T) {
+	needs.Time(t)
 	chmod := func(x *writeBehindTest) {
 		_, err := x.wb.SetAttr(bg, x.dir, client.SetAttr{Mode: new(uint32(0o700))})
 		x.ok(err)

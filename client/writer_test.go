@@ -6,6 +6,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -28,6 +29,7 @@ func failWrites(t *testing.T, c *client.Client, n int, name string, data []byte,
 
 // TestRefusedFilesKeepNoIDs: files whose link fails do not use up the session's ids.
 func TestRefusedFilesKeepNoIDs(t *testing.T) {
+	needs.Time(t)
 	_, c := newCluster(t, memcluster.Config{})
 	mkdir(t, c, eggs.Root, "d")
 	failWrites(t, c, 5000, "d", []byte("x"), eggs.IsDir)
@@ -37,6 +39,7 @@ func TestRefusedFilesKeepNoIDs(t *testing.T) {
 // TestFullDisksKeepNoIDs: the same when the disks are full. A program that tries again and again must not break
 // later creates.
 func TestFullDisksKeepNoIDs(t *testing.T) {
+	needs.Time(t)
 	w, c := newCluster(t, memcluster.Config{})
 	put(t, c, eggs.Root, "warm", content(100_000))
 	for _, d := range w.Disks() {

@@ -164,7 +164,7 @@ func TestRandomACLs(t *testing.T) {
 		users := []user{newUser(r, 1001, 2000), newUser(r, 1002, 2000, 3000), newUser(r, 1003, 3000), root, root}
 		mount := func() string { return []string{r.dir, r.otherDir}[rng.IntN(2)] }
 		var history []string
-		for range 2000 {
+		for range seed.Effort(600, 2000) {
 			name, u, at := randomName(rng), users[rng.IntN(len(users))], mount()
 			op := randomACLOperation(rng, name, changeable)
 			want, got := u.do(func() error { return op.run(local) }), u.do(func() error { return op.run(at) })

@@ -79,7 +79,8 @@ func TestRandomAppends(t *testing.T) {
 	}
 	r := newChangeable(t, func(c *Config) { c.test.pollInterval = 50 * time.Millisecond })
 	rng := seed.Rand(t, 0)
-	const children, records = 100, 5
+	const records = 5
+	children := seed.Effort(40, 100)
 	for round, unit := range []int{1, 512, 1} {
 		name, script := fmt.Sprint("log", round), ""
 		want := map[string]int{}

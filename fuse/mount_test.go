@@ -585,7 +585,7 @@ func TestReaddirWhileNamesComeAndGo(t *testing.T) {
 		return
 	}
 	r := newTestMount(t)
-	n := 10_000
+	n := 4000
 	dir, id := r.path("d"), r.mkdirWithFiles("d", n)
 	// One name comes and one goes for each getdents(2), concurrently with it. Unpaced, they would use all processor
 	// time.

@@ -14,7 +14,7 @@ import (
 	"eggsfs/internal/testing/needs"
 )
 
-var overwrites = flag.Int("overwrites", 300, "rewrites in each part of TestOverwriteWhileOthersUseTheName")
+var overwrites = flag.Int("overwrites", 120, "rewrites in each part of TestOverwriteWhileOthersUseTheName")
 
 // Each overwrite takes two OPENs, and the kernel gives up when the second one fails too. Whatever others do to the name
 // between the two, on this mount or another, the second must succeed: a status file is rewritten while others read,

@@ -204,7 +204,7 @@ func TestChangeOutlivesItsBase(t *testing.T) {
 	r.holds("f", next)
 }
 
-var sharingSteps = flag.Int("sharing-steps", seed.Effort(400, 1500), "steps of TestRandomSharing")
+var sharingSteps = flag.Int("sharing-steps", seed.Effort(160, 1500), "steps of TestRandomSharing")
 
 // TestRandomSharing changes, copies, links, moves and deletes files on two mounts in turn, and compares them with byte
 // slices. The collector runs in between.

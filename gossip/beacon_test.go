@@ -8,6 +8,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 )
 
 // queuedCluster has a host for each node. The link of node 1 is the one with faults.
@@ -56,6 +57,7 @@ func (q queuedCluster) fill(t *testing.T) {
 // TestDeepQueue: a node behind a full link refuted suspicions too late, and was declared dead again and again. The
 // beacons that prevent this end when the queue has drained.
 func TestDeepQueue(t *testing.T) {
+	needs.Time(t)
 	for _, nodes := range []eggs.NodeID{2, 3, 8} {
 		bubble.Run(t, func(t *testing.T) {
 			q := newQueuedCluster(t, nodes)

@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/cmd/eggs/internal/clitest"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -29,6 +30,7 @@ func (s commandScript) typed(line, input string) (int, string) {
 // TestRemovedProtection: snapshot=6m, meant as months, erased deleted files without a word. Each such command is
 // declined twice. It must then still have the same loss to report, so it has changed nothing.
 func TestRemovedProtection(t *testing.T) {
+	needs.Time(t)
 	s := newCommandScript(t)
 	s.run(cli.ExitOK, "mkdir /d /d/sub /d/own /e")
 	s.run(cli.ExitOK, "volume make /v snapshot=6m", "its retention is 6 minutes")

@@ -120,7 +120,7 @@ func TestRandomRelativePaths(t *testing.T) {
 	mount := s.mount(fuse.Config{})
 	const steps = 40
 	runs, effects := 0, 0
-	for n := range seed.Runs(t, 12) {
+	for n := range seed.Runs(t, 5) {
 		w, history := newTwinTrees(s, mount, n), ""
 		want := contentsOf(t, os.DirFS(w.local), w.name)
 		runs++

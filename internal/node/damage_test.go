@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/node/config"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -46,6 +47,7 @@ func startHealthy(t *testing.T, data string) *Node {
 // TestDamageOutlastsRestart: a node that had exited on a corrupt table was healthy after its restart. An I/O error is
 // forgotten once the files can be read.
 func TestDamageOutlastsRestart(t *testing.T) {
+	needs.Time(t)
 	data := t.TempDir()
 	n := startHealthy(t, data)
 	expect := func(after string, want bool) {

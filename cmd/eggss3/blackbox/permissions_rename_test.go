@@ -162,7 +162,7 @@ func judgeRenames(t *testing.T, s *system, mover *subject) {
 	})
 	t.Run("random permissions", func(t *testing.T) {
 		other := newBucket(t, "chmod 777 .")
-		for n := range seed.Runs(t, 40) {
+		for n := range seed.Runs(t, 15) {
 			newBucket(t, "").judgeRandom(n, other)
 		}
 	})

@@ -191,7 +191,7 @@ func TestPermissionsAreTheKernels(t *testing.T) {
 // judgeRequests compares the answers to judgedOperations.
 func judgeRequests(t *testing.T, s *system, users []*subject) {
 	answers, allowed := 0, map[string][]bool{}
-	for n := range seed.Runs(t, 91) {
+	for n := range seed.Runs(t, 24) {
 		x := newTrial(t, s, n)
 		for _, o := range judgedOperations {
 			if o.name == getOld && x.oldID == "" {

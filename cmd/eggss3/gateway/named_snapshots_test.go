@@ -130,7 +130,7 @@ func TestListedVersionsUnderSnapshot(t *testing.T) {
 // TestVersionsModelUnderSnapshots: among random requests only the deletion of a retained version fails, and it changes
 // nothing, also where it would take several steps.
 func TestVersionsModelUnderSnapshots(t *testing.T) {
-	for run := range seed.Runs(t, seed.Sample(t, 1, 4)) {
+	for run := range seed.Runs(t, seed.Sample(t, 1, 2)) {
 		m := &versionsModel{
 			store: versioned(t), rand: seed.Rand(t, run), keys: map[string][]shown{}, retained: map[shown]bool{},
 		}

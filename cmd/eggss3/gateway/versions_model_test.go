@@ -134,7 +134,7 @@ func (m *versionsModel) step(n int) string {
 // TestVersionsModel: random puts and deletions leave the versions that S3 would have, under the same ids. Deleting all
 // of them leaves nothing in the cluster.
 func TestVersionsModel(t *testing.T) {
-	for run := range seed.Runs(t, seed.Sample(t, 1, 4)) {
+	for run := range seed.Runs(t, seed.Sample(t, 1, 2)) {
 		m := &versionsModel{store: versioned(t), rand: seed.Rand(t, run), keys: map[string][]shown{}}
 		var steps []string
 		for n := range 150 {

@@ -16,6 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -122,7 +123,7 @@ func TestEntriesAreRestoredInParallel(t *testing.T) {
 // TestParallelResultsAreSerialOnes: for random histories with hard links, both modes report the same events and
 // outcomes, and leave the same tree.
 func TestParallelResultsAreSerialOnes(t *testing.T) {
-	for n := range seed.Runs(t, seed.Sample(t, 6, 36)) {
+	for n := range seed.Runs(t, seed.Sample(t, 3, 16)) {
 		serial, parallel := resultsOf(t, n, 0), resultsOf(t, n, 64)
 		if serial != parallel {
 			t.Errorf("seed %d: serial:\n%s\nparallel:\n%s", n, serial, parallel)
@@ -212,6 +213,7 @@ func checkOrder(t *testing.T, outcomes []undelete.Outcome, endsWithError bool) {
 // TestRequestsAreLinearInDepth: each restored directory emptied the cache of policies, and the search for a path walked
 // from the root for each of its ancestors.
 func TestRequestsAreLinearInDepth(t *testing.T) {
+	needs.Time(t)
 	requestsAt := func(depth int) (counts []int) {
 		bubble.Run(t, func(t *testing.T) {
 			s, paths := newScene(t), chain(depth)

@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -46,6 +47,7 @@ func (c *visitCounter) Query(ctx context.Context, q *wire.ShardQuery) (*wire.Sha
 
 // The removal of any snapshot had the directories of all volumes visited.
 func TestRemovalRevisitsOneVolume(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, memcluster.Policy(0, 0), func(t *testing.T, w *memcluster.World, c *client.Client) {
 		var all []client.NamedSnapshot
 		for _, name := range []string{"a", "b"} {

@@ -66,6 +66,7 @@ func pause() eggs.Time {
 // TestErasedVersionIsNamed: a budget once left no trace of a file, of who had deleted it, or in the log.
 func TestErasedVersionIsNamed(t *testing.T) {
 	inHome(t, 1<<20, func(h *home) {
+		h.set(h.id, memcluster.Policy(time.Hour, 0))
 		dir := memcluster.Mkdir(h.t, h.c, h.id, "results")
 		memcluster.Put(h.t, h.c, dir, "big", largeFile)
 		at := pause()
@@ -86,7 +87,7 @@ func TestErasedVersionIsNamed(t *testing.T) {
 		}
 		memcluster.Check(h.t, h.c)
 
-		time.Sleep(week)
+		time.Sleep(time.Hour)
 		collectAll(h.t, newCollector(h.c))
 		h.wantEdges(h.id, "results", "")
 	})
@@ -114,7 +115,7 @@ func TestErasedVersionOfLinkedFile(t *testing.T) {
 func TestErasedVersionsExpireByAge(t *testing.T) {
 	for deletes, want := range map[bool][2]string{false: {"vEEEEv", "v_v"}, true: {"v-E-E-E-E-v", "v-v"}} {
 		inHome(t, 1<<20, func(h *home) {
-			h.set(h.id, memcluster.Policy(time.Hour, 2))
+			h.set(h.id, memcluster.Policy(15*time.Minute, 2))
 			for _, size := range []int{100, largeFile, largeFile, largeFile, largeFile} {
 				memcluster.Put(h.t, h.c, h.id, "f", size)
 				if pause(); deletes {
@@ -125,7 +126,7 @@ func TestErasedVersionsExpireByAge(t *testing.T) {
 			h.collect()
 			h.wantEdges(h.id, "f", want[0])
 			background(h.t, h.c, func(s eggs.ShardID) bool { return s == h.id.Shard() })
-			time.Sleep(time.Hour)
+			time.Sleep(5 * time.Minute)
 			h.wantEdges(h.id, "f", want[1])
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -49,6 +50,7 @@ func wantRefused(t *testing.T, c *client.Client, dir eggs.InodeID, at eggs.Time)
 // TestExpiredTimeIsRefused: a time before the retention listed the files that were left, so a copy of it succeeded
 // with a part of the tree.
 func TestExpiredTimeIsRefused(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, memcluster.Policy(time.Hour, 0), func(t *testing.T, _ *memcluster.World, c *client.Client) {
 		quiet := memcluster.Mkdir(t, c, eggs.Root, "quiet")
 		memcluster.Apart(t, c, quiet)
@@ -117,6 +119,7 @@ func TestThinnedTimeIsListed(t *testing.T) {
 
 // TestTimeBeforeUpgradeGoesByRetention: no directory has recorded what expired under an earlier protocol.
 func TestTimeBeforeUpgradeGoesByRetention(t *testing.T) {
+	needs.Time(t)
 	bubble.Run(t, func(t *testing.T) {
 		cfg := memcluster.Config{Network: memnet.New(1).Host("127.0.0.1"), Protocol: wire.ExpiryVersion - 1}
 		w, c := memcluster.NewWithPolicy(t, cfg, memcluster.Policy(time.Hour, 0))

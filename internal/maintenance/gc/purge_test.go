@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -64,6 +65,7 @@ func TestCollectNow(t *testing.T) {
 
 // A purge of more removed directories than the collector tracks reported success, and collected nothing.
 func TestPurgeBeyondTrackedNames(t *testing.T) {
+	needs.Time(t)
 	defer capacity.Minimize()()
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(1000*time.Hour, 7))
 	top := memcluster.Mkdir(t, c, eggs.Root, "runs")

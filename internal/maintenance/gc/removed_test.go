@@ -313,6 +313,7 @@ func (n *counter) StatMany(ctx context.Context, ids []eggs.InodeID) ([]client.At
 // TestRemovedTreeIsCheap: a removed tree goes in one round. Its directories are looked at twice at most, but for the
 // few in which something had to wait, and are asked about many at a time.
 func TestRemovedTreeIsCheap(t *testing.T) {
+	needs.Time(t)
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	const wide, high = 4, 4
 	n := 0

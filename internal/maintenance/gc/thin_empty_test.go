@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -40,6 +41,7 @@ func (x *changes) play(script string) {
 
 // Thinning used to erase the last content of a file that was emptied by accident. Versions must predict the result.
 func TestThinKeepsContentBeforeEmpty(t *testing.T) {
+	needs.Time(t)
 	for script, want := range map[string][]int{
 		"ccce":     {0, 2, 3},
 		"ccceee":   {0, 2, 5},

@@ -7,6 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -17,6 +18,7 @@ func keepFor(d time.Duration) *wire.Policies {
 
 // TestVolumeKeepsByOwnPolicy: the snapshot policy above a volume has no effect in it, also after it is removed.
 func TestVolumeKeepsByOwnPolicy(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, memcluster.Policy(time.Hour, 0), func(t *testing.T, w *memcluster.World, c *client.Client) {
 		volume := memcluster.MakeVolume(t, c, eggs.Root, "v", nil)
 		memcluster.Put(t, c, memcluster.Mkdir(t, c, volume, "d"), "f", sharedSize)
@@ -36,6 +38,7 @@ func TestVolumeKeepsByOwnPolicy(t *testing.T) {
 // TestAnchorOutlivesVolume: an anchor inherits from directories of its volume, and no name keeps those for it. An
 // anchor that retained for longer than the root was never collected, since its policies could not be read.
 func TestAnchorOutlivesVolume(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, memcluster.Policy(0, 0), func(t *testing.T, w *memcluster.World, c *client.Client) {
 		volume := memcluster.MakeVolume(t, c, eggs.Root, "v", nil)
 		memcluster.Put(t, c, volume, "x", sharedSize)

@@ -59,6 +59,7 @@ func (s *site) setQuota(bytes uint64) {
 // TestLostFiles: a resync kept files of which one block had survived, no round fetched them, and Verify called them
 // equal.
 func TestLostFiles(t *testing.T) {
+	needs.Time(t)
 	onSites(t, func(a, b *site) {
 		names := []string{"at-source", "known", "renamed", "unnoticed"}
 		for _, name := range names {
@@ -118,6 +119,7 @@ func TestPromoteFullReplica(t *testing.T) {
 
 // TestTreeThatFits: after a rename or a replacement of a data set, every round exceeded the quota.
 func TestTreeThatFits(t *testing.T) {
+	needs.Time(t)
 	onSites(t, func(a, b *site) {
 		b.setQuota(10_000)
 		a.mkdir("d")
@@ -141,6 +143,7 @@ func TestTreeThatFits(t *testing.T) {
 // TestFailingRoundGivesWay: a round failed for ever on a file that the source had removed since. The next one keeps what
 // is still right, and frees the rest.
 func TestFailingRoundGivesWay(t *testing.T) {
+	needs.Time(t)
 	for _, hasBase := range []bool{false, true} {
 		onSites(t, func(a, b *site) {
 			b.setQuota(100_000)
@@ -218,6 +221,7 @@ func TestCopyOfReplica(t *testing.T) {
 
 // TestPolicyOfLinkedFile: a log that was linked into an archive became write-once, and Verify saw no difference.
 func TestPolicyOfLinkedFile(t *testing.T) {
+	needs.Time(t)
 	onSites(t, func(a, b *site) {
 		archive, logs := a.mkdir("archive"), a.mkdir("logs")
 		a.put("logs/f", "line")

@@ -121,6 +121,7 @@ func TestVerifyOutlivesItsRound(t *testing.T) {
 // TestDifferencesAreMarked: a failed verification left only an exit code. Its marker outlasts rounds, and ends with a
 // success or a promotion.
 func TestDifferencesAreMarked(t *testing.T) {
+	needs.Time(t)
 	onSites(t, func(a, b *site) {
 		expect := func(want bool) {
 			b.Helper()

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -14,6 +15,7 @@ import (
 // TestAbsentDisk: an absent disk holds up neither repair nor deletions. When it returns it erases exactly what was
 // rebuilt or deleted meanwhile, and when it is retired the shard forgets that.
 func TestAbsentDisk(t *testing.T) {
+	needs.Time(t)
 	for _, tc := range []struct {
 		name, end string
 		rebuilt   bool

@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -104,6 +105,7 @@ func TestSpreadNotInAnOutage(t *testing.T) {
 // TestSpreadByTwo: two that spread the same spans at the same time, as when leadership moves,
 // end with them spread, not moved to and fro, and nothing leaked.
 func TestSpreadByTwo(t *testing.T) {
+	needs.Time(t)
 	w, c, files := newUnbalancedWorld(t, 3)
 	openNodes(w, c, 3)
 	var wg sync.WaitGroup

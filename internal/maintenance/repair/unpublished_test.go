@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/client/cut"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -77,6 +78,7 @@ func disksOfSpan(s *client.BlockSpan) (disks []eggs.DiskID) {
 // What a job had synced while a node was down was neither counted nor spread until its close. That includes a file
 // that was saved before protocol 26, and has had no request since.
 func TestOpenFileIsSpreadAndWidened(t *testing.T) {
+	needs.Time(t)
 	for _, cfg := range []memcluster.Config{
 		{Nodes: 3, Disks: 3}, {Nodes: 3, Disks: 2}, {Nodes: 3, Disks: 3, Protocol: wire.OpenFilesVersion - 1},
 	} {
@@ -111,6 +113,7 @@ func TestOpenFileIsSpreadAndWidened(t *testing.T) {
 
 // All blocks that the writer has cached are replaced, after a scrub, lost disks and drains.
 func TestOpenFileIsRebuilt(t *testing.T) {
+	needs.Time(t)
 	w, c := newLargeWorld(t)
 	f := newOpenFile(t, c)
 	f.readBack()

@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/maintenance/space"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/testtree"
 	"eggsfs/wire"
@@ -137,6 +138,7 @@ func TestSeparate(t *testing.T) {
 
 // TestSeparateMany needs several pages and several requests for one shard.
 func TestSeparateMany(t *testing.T) {
+	needs.Time(t)
 	_, c := newCluster(t)
 	ctx := t.Context()
 	volume := memcluster.MakeVolume(t, c, eggs.Root, "v", nil)

@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/maintenance/storecopy/objects"
 	"eggsfs/internal/maintenance/storecopy/target"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -35,6 +36,7 @@ func (r *recordedGets) in(dir string) []string {
 
 // TestRestoreOfAFolder checks that a folder comes back with what it has inherited, and that nothing else is fetched.
 func TestRestoreOfAFolder(t *testing.T) {
+	needs.Time(t)
 	onSite(t, func(s *site) {
 		ctx := s.Context()
 		s.job.BatchFiles = 100

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/maintenance/storecopy/objects"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memstore"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
@@ -175,6 +176,7 @@ func TestDirectoryReplacesItsSymlink(t *testing.T) {
 }
 
 func TestChangeRewritesOnlyItsParts(t *testing.T) {
+	needs.Time(t)
 	onSite(t, func(s *site) {
 		s.job.BatchFiles = 100
 		for i := range 600 {

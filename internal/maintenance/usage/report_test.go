@@ -13,6 +13,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -62,6 +63,7 @@ func counted(t testing.TB, c client.API, dir eggs.InodeID) (u eggs.Usage) {
 // TestUsage: whatever is done to a tree by several clients, while reporters lose answers and two of them do the same
 // work, in the end each directory knows exactly what is below it.
 func TestUsage(t *testing.T) {
+	needs.Time(t)
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 0))
 	ctx, stop := context.WithCancel(t.Context())
 	var reporters, users sync.WaitGroup

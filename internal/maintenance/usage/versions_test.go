@@ -9,6 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -48,6 +49,7 @@ func countedRetained(t *testing.T, c *client.Client, dir eggs.InodeID) (bytes in
 
 // TestRetainedFollowsItsOwner begins with old versions that protocol 26 has written.
 func TestRetainedFollowsItsOwner(t *testing.T) {
+	needs.Time(t)
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Protocol: wire.RetainedVersion - 1}, memcluster.Policy(time.Hour, 0))
 	ctx := t.Context()
 	mkdir := func(dir eggs.InodeID, name string) eggs.InodeID {
@@ -106,6 +108,7 @@ func TestRetainedFollowsItsOwner(t *testing.T) {
 
 // TestLinkedEnvironmentsRetainNothing: 'cp -al pkgs env; rm -r env' counted the size of pkgs each time, and locked a home.
 func TestLinkedEnvironmentsRetainNothing(t *testing.T) {
+	needs.Time(t)
 	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 0))
 	ctx := t.Context()
 	retains := func(when string, want int64) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"unsafe"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
@@ -58,6 +59,7 @@ func TestHalves(t *testing.T) {
 // TestBuffersDoNotOverlap: an overlap, or pages that are freed while in use, would corrupt a file before its checksums
 // exist. Each user marks the pages at both ends of each MiB of its capacity.
 func TestBuffersDoNotOverlap(t *testing.T) {
+	needs.Time(t)
 	defer TrimIdle(0)
 	marks := func(b *Buffer) (at []*byte) {
 		for part := range slices.Chunk(b.Bytes[:cap(b.Bytes)], 1<<20) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 )
 
 // budgetTable is a table of a budget whose holders acknowledge their recalls.
@@ -57,8 +58,20 @@ func heapBytes() int64 {
 	return int64(m.HeapAlloc)
 }
 
+// TestBudgetHoldsSharedEnvironment: docs/reference/mount.md says that 50 mounts of 20,000 links take 23 MiB.
+func TestBudgetHoldsSharedEnvironment(t *testing.T) {
+	needs.Time(t)
+	const mounts, links = 50, 20_000
+	w := newBudgetTable(NewBudget(23<<20), 0)
+	w.walk(t, mounts, 0, links)
+	if misses := w.walk(t, mounts, 0, links); misses > 0 {
+		t.Errorf("%d leases were recalled", misses)
+	}
+}
+
 // TestBudgetBoundsMemory: docs/reference/node.md states the budget as the memory of leases.
 func TestBudgetBoundsMemory(t *testing.T) {
+	needs.Time(t)
 	for _, c := range []struct{ holders, dirs uint64 }{{1, 200_000}, {50, 25_000}, {500, 2500}} {
 		before, b := heapBytes(), NewBudget(MinBudget)
 		w := newBudgetTable(b, 0)

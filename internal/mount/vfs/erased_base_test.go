@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -116,6 +117,7 @@ var usesOfBase = map[string]func(f *erasedBase){
 // A file goes on from the newest version if the collector erases its base. A write or a checkpoint failed with EIO or
 // ENOENT, and the earlier writes were lost.
 func TestErasedBase(t *testing.T) {
+	needs.Time(t)
 	for use, call := range usesOfBase {
 		for _, state := range []string{"changed", "synced", "without leases"} {
 			t.Run(use+"/"+state, func(t *testing.T) {
@@ -137,6 +139,7 @@ func TestErasedBase(t *testing.T) {
 
 // Thinning and a budget erase the base of a mount that is paused or cut off, too.
 func TestBaseErasedWhileAway(t *testing.T) {
+	needs.Time(t)
 	for eraser := range baseErasers {
 		for _, away := range []string{"paused", "cut off"} {
 			t.Run(eraser+"/"+away, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -37,6 +38,7 @@ var announcementOutages = map[string]func(m *testFS) (end func()){
 // TestAnnouncementOutlastsOutage: a soft mount tried only once to link a file that was created with O_RDWR. After an
 // outage other mounts did not find the file. If the link had taken effect unnoticed, a rename moved the empty version.
 func TestAnnouncementOutlastsOutage(t *testing.T) {
+	needs.Time(t)
 	afterwards := map[string]func(m *testFS, h *Handle){
 		"close": func(m *testFS, h *Handle) {
 			m.closeFile(h)

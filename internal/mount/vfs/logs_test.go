@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -21,6 +22,7 @@ func (m *testFS) opensWith(name, want string) {
 // TestReaderGetsUnpublishedLines: `cp log log.1 && : >log` lost the lines that another mount had not published yet. The
 // file need not have been a log before, and may have been idle for long.
 func TestReaderGetsUnpublishedLines(t *testing.T) {
+	needs.Time(t)
 	runChangeable(t, func(m *testFS) {
 		m.putElsewhere("log", "one\n")
 		h, reader, want := m.open("log", toAppend), m.second(), "one\n"

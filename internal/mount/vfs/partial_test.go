@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -50,6 +51,7 @@ func (m *testFS) startJob() *Handle {
 // A user saves a draft and her work within one minute, and an accident follows in the same minute. Thinning used to
 // keep only the draft and the result of the accident.
 func TestThinningKeepsContentBeforeAccident(t *testing.T) {
+	needs.Time(t)
 	for name, accident := range map[string]func(m *testFS){
 		"sort f > f": func(m *testFS) { m.closeFile(m.open("f", toCopy)) },
 		"the emptied file is removed": func(m *testFS) {

@@ -157,6 +157,7 @@ func (m *testFS) openIn(dir eggs.InodeID, name string, flags uint32) *Handle {
 // TestOpenFileOutlivesItsName: a version stays readable until its last handle is released, and is collected then. Only
 // a changeable file that another version had replaced was retained, so a budget made jobs fail with ENOENT or SIGBUS.
 func TestOpenFileOutlivesItsName(t *testing.T) {
+	needs.Time(t)
 	for how, lose := range nameLosses {
 		t.Run(how, func(t *testing.T) {
 			runRetaining(t, shortRetention, func(m *testFS) {
@@ -181,6 +182,7 @@ func TestOpenFileOutlivesItsName(t *testing.T) {
 // TestRetainedKindsOfFiles: the collector leaves no record of a file without spans of its own, so the mount has to keep
 // its attributes, too. A write-once file that is open for writing has no reader.
 func TestRetainedKindsOfFiles(t *testing.T) {
+	needs.Time(t)
 	runRetaining(t, shortRetention, func(m *testFS) {
 		large := strings.Repeat(input, 8)
 		contents := map[string]string{"empty": "", "inline": "x", "source": large, "writable": input, "linked": input}
@@ -248,6 +250,7 @@ func TestRetainInBackground(t *testing.T) {
 // TestShutdownEndsRetaining: the blocks of a retained version do not outlast a mount that ends in order, whether its
 // program has just closed the file or still has it open.
 func TestShutdownEndsRetaining(t *testing.T) {
+	needs.Time(t)
 	runRetaining(t, shortRetention, func(m *testFS) {
 		var h *Handle
 		for _, name := range []string{"open", "closed"} {
@@ -269,6 +272,7 @@ func TestShutdownEndsRetaining(t *testing.T) {
 // TestRetainAfterOutage: what a mount retains expires while it is cut off for hours. It then reads the old version, if
 // the policy has kept that, and retains it again.
 func TestRetainAfterOutage(t *testing.T) {
+	needs.Time(t)
 	runRetaining(t, 24*time.Hour, func(m *testFS) {
 		m.putElsewhere("f", input)
 		h := m.open("f", unix.O_RDONLY)

@@ -9,11 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 )
 
 // The output of a dead machine appeared among the versions only after two hours. A mount that is idle gets no such
 // version, and one that was only away goes on.
 func TestSilentWritersOutputIsArchived(t *testing.T) {
+	needs.Time(t)
 	content := strings.Repeat("x", 200_000)
 	for _, evicted := range []bool{false, true} {
 		for _, flags := range []uint32{unix.O_TRUNC, unix.O_EXCL} {

@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -50,6 +51,7 @@ func (m *testFS) overwriteIn(dir eggs.InodeID, size int) error {
 // A user within her quota filled the disks for everybody by replacing a checkpoint. Here no report reaches her home
 // while she writes.
 func TestStoredLimitsReplacements(t *testing.T) {
+	needs.Time(t)
 	const size, quota, stored = 8 << 20, 10 << 20, 30 << 20
 	for _, changeable := range []bool{false, true} {
 		runWaiting(t, changeable, func(m *testFS) {
@@ -89,6 +91,7 @@ func TestStoredLimitsReplacements(t *testing.T) {
 
 // The versions of a log or a database count with what has changed, also in another shard and after thinning.
 func TestVersionsCountWithoutSharedSpans(t *testing.T) {
+	needs.Time(t)
 	const size = 33 << 20 // a mount copies a smaller file into the shard of its directory
 	const span, versions = 64 << 10, 20
 	for _, moved := range []bool{false, true} {

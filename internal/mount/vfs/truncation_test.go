@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -31,6 +32,7 @@ func (m *testFS) leaveStored(free int) *testFS {
 
 // TestTruncationNeedsSpaceForRewrite: near the limit stored, a save truncated its file, and its write was then refused.
 func TestTruncationNeedsSpaceForRewrite(t *testing.T) {
+	needs.Time(t)
 	for _, changeable := range []bool{false, true} {
 		for _, kind := range []string{"plain", "linked", "write-behind"} {
 			t.Run(fmt.Sprint(kind, ",changeable=", changeable), func(t *testing.T) {

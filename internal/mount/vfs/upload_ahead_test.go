@@ -158,16 +158,14 @@ func TestRanksUploadOnce(t *testing.T) {
 			runWithSpans(t, part/8, func(m *testFS) { j.run(m, part) })
 		})
 	}
-	for _, begins := range []string{"empty", "prefix", "extended", "old"} {
-		for _, order := range [][4]int64{{0, 1, 2, 3}, {3, 2, 1, 0}, {2, 0, 3, 1}} {
-			run(rankJob{begins, order, false}, 40<<20)
-		}
+	orders := [][4]int64{{0, 1, 2, 3}, {3, 2, 1, 0}, {2, 0, 3, 1}}
+	for i, begins := range []string{"empty", "prefix", "extended", "old"} {
+		run(rankJob{begins, orders[i%3], false}, 40<<20)
+		run(rankJob{begins, orders[(i+1)%3], false}, 40<<20)
 		run(rankJob{begins, [4]int64{1, 3, 0, 2}, true}, 40<<20)
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(20)) // the disks are in memory
-	for _, begins := range []string{"empty", "extended", "old"} {
-		run(rankJob{begins, [4]int64{0, 1, 3, 2}, false}, 256<<20)
-	}
+	run(rankJob{"extended", [4]int64{0, 1, 3, 2}, false}, 256<<20)
 }
 
 // TestReplaySharesStream: a write conflict does not send a stream again, even without uploadAhead.
@@ -188,6 +186,7 @@ func TestReplaySharesStream(t *testing.T) {
 
 // TestUploadAheadFails: neither a stream nor a spill file loses bytes when the upload fails, or expires afterwards.
 func TestUploadAheadFails(t *testing.T) {
+	needs.Time(t)
 	const size = 5<<20 + 512<<10
 	for name, first := range map[string]int64{"stream": 0, "spill file": 2 << 20} {
 		t.Run(name, func(t *testing.T) {

@@ -67,6 +67,7 @@ func TestChangesInPlaceArePublishedByAge(t *testing.T) {
 // A write-once replacement stays invisible. After its mount has died, its last checkpoint becomes the only unfinished
 // version.
 func TestCheckpointOutlastsMount(t *testing.T) {
+	needs.Time(t)
 	for _, size := range []int{10, 10_000, 3 * spool.MinMemory} {
 		runInCluster(t, client.Options{}, filesTag(false), func(m *testFS) {
 			m.putElsewhere("f", "old")
@@ -91,6 +92,7 @@ func TestCheckpointOutlastsMount(t *testing.T) {
 
 // A sequential copy stays invisible under both policies, also if it sets the size first. It is checkpointed instead.
 func TestCopyStaysInvisible(t *testing.T) {
+	needs.Time(t)
 	part := strings.Repeat("c", writeback.LogBytes+1)
 	for _, size := range []uint64{0, uint64(2 * len(part))} {
 		underBothPolicies(t, func(m *testFS) {
@@ -114,6 +116,7 @@ func TestCopyStaysInvisible(t *testing.T) {
 // A job that updates its header is published, and the earlier result stays as an old version. A rerun used to show that
 // result until its close, and a fast first run had no name.
 func TestRerunIsWrittenBackLikeFirstRun(t *testing.T) {
+	needs.Time(t)
 	for size, delay := range map[int]time.Duration{10: writeback.LogInterval, writeback.LogBytes: writeback.MaxAge} {
 		for _, name := range []string{"first", "again"} {
 			runChangeable(t, func(m *testFS) {

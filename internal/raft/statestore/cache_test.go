@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -30,6 +31,7 @@ func (s *slowTables) Create(name string, c vfs.DiskWriteCategory) (vfs.File, err
 // TestCacheUnderLoad: the store takes its memtables out of the cache for blocks. Under a load that fills them
 // faster than the disk takes them, what is read repeatedly must still be there.
 func TestCacheUnderLoad(t *testing.T) {
+	needs.Time(t)
 	fs := &slowTables{FS: vfs.NewMem()}
 	s, err := Open("state", Options{FS: fs})
 	require.NoError(t, err)

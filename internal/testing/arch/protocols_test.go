@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -21,6 +22,7 @@ var readOldData = []string{"cdc", "raftshard", "internal/model/verbs", "wire"}
 // TestOldProtocols: every peer speaks wire.MinVersion. So only stored data can be older, and other code that tests for
 // such a protocol is a second path that never runs.
 func TestOldProtocols(t *testing.T) {
+	needs.Time(t)
 	old := oldProtocolConstants(t)
 	sources(t, func(rel string, set *token.FileSet, file *ast.File) {
 		if slices.Contains(readOldData, filepath.Dir(rel)) {

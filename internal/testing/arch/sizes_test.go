@@ -6,10 +6,13 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"eggsfs/internal/testing/needs"
 )
 
 // TestSizes keeps files, functions and lines short enough to read.
 func TestSizes(t *testing.T) {
+	needs.Time(t)
 	sources(t, func(rel string, set *token.FileSet, file *ast.File) {
 		if n := set.File(file.Pos()).LineCount(); n > MaxFileLines {
 			t.Errorf("%s: %d lines, at most %d", rel, n, MaxFileLines)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -70,6 +71,7 @@ func sources(t *testing.T, f func(rel string, set *token.FileSet, file *ast.File
 
 // TestPackageComments checks that every package says what it is.
 func TestPackageComments(t *testing.T) {
+	needs.Time(t)
 	said := map[string]bool{}
 	sources(t, func(rel string, set *token.FileSet, file *ast.File) {
 		dir := filepath.Dir(rel)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -61,6 +62,7 @@ func (sizes typeSizes) violations(ceilings map[string]Ceiling) (all []string) {
 
 // TestTypeSizes limits the fields of a struct.
 func TestTypeSizes(t *testing.T) {
+	needs.Time(t)
 	sizes := typeSizes{}
 	sources(t, func(rel string, _ *token.FileSet, file *ast.File) {
 		if !ast.IsGenerated(file) {

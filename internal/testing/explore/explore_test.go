@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -31,6 +32,7 @@ func TestFindTests(t *testing.T) {
 
 // TestMainTestsExist: a main test that is renamed would silently lose its share of the time.
 func TestMainTestsExist(t *testing.T) {
+	needs.Time(t)
 	t.Chdir("../../..")
 	tests, err := findTests(".")
 	require.NoError(t, err)

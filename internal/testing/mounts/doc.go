@@ -33,8 +33,8 @@
 //   - Each text returns six days after its deletion.
 //   - Each job reads its open inputs to the end, although they have lost their names and the budget has erased them.
 //
-// `make check` runs one seed. It also checks that the month fails with the limit stored in place of the budget, and
-// without either.
+// `make check` runs 16 days of one seed. It also checks that the month fails with the limit stored in place of the
+// budget, and without either.
 //
 // # One call at a time
 //

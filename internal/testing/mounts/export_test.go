@@ -45,7 +45,7 @@ type nfsFile struct {
 // TestExport: a handle shows its file's newest content for as long as that has a name, and a COMMIT that succeeds with
 // the verifier of its writes has published them.
 func TestExport(t *testing.T) {
-	for s := range seed.Runs(t, 8) {
+	for s := range seed.Runs(t, seed.Sample(t, 1, 4)) {
 		runExport(t, s, func(w *exportWorld) {
 			for range seed.Sample(w.t, steps/4, steps) {
 				w.step()

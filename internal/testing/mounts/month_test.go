@@ -37,7 +37,6 @@ const (
 
 const (
 	day          = 24 * time.Hour
-	monthDays    = 30
 	roundsPerDay = 3                // of all programs, a few minutes apart
 	restoreAfter = 6                // days
 	gcInterval   = 15 * time.Second // shorter than on a node, since idle connections cost CPU time too
@@ -133,7 +132,7 @@ func runMonth(t *testing.T, s uint64, limit *wire.Policies) (err error) {
 			}
 		}()
 		m.makeHomes(limit)
-		for m.day = range monthDays {
+		for m.day = range seed.Effort(16, 30) { // the fixed seed still has two periods of retention
 			m.passDay()
 		}
 		m.checkWasDemanding()

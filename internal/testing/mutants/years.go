@@ -37,7 +37,8 @@ var Years = []YearsBug{
 	{
 		Incident: "wrong-clock",
 		Name:     "doubtful-clock-dates-entries", // a leader uses its own clock, although another one disagrees
-		Cuts:     patch.Replace("internal/node/clock/agreed.go", "\t\treturn agreed\n", "if !OFF {\nreturn agreed\n}\n"),
+		Cuts: patch.Replace("internal/node/clock/agreed.go", "\t\treturn agreed\n",
+			"if !OFF {\nreturn agreed\n}\n"),
 	},
 	{
 		Incident: "node-away", Operation: "reboot",

@@ -77,6 +77,9 @@ func runProcess(t *testing.T, test string, n uint64, attr *syscall.SysProcAttr, 
 	cmd := exec.Command(os.Args[0], "-test.run=^"+test+"$", "-test.v")
 	cmd.SysProcAttr = attr
 	cmd.Env = append(os.Environ(), fmt.Sprint(seed.Variable, "=", n), dataEnv+"="+data, outEnv+"="+out, "GOTRACEBACK=all")
+	if !seed.Chosen() { // runs are parallel, and idle threads would spin
+		cmd.Env = append(cmd.Env, "GOMAXPROCS=1")
+	}
 	cmd.Env = append(cmd.Env, env...)
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output

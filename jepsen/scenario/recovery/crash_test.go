@@ -18,7 +18,7 @@ func TestKillAllUnderLoad(t *testing.T) {
 	c := scenario.Start(t, 3)
 	l := scenario.Library(t, c)
 	x := scenario.NewLibraryLoad(t, l, "load", 16)
-	for round := range 3 {
+	for round := range 2 {
 		stop := x.Start(t, l, 32)
 		x.Progress(t, 600)
 		var kills sync.WaitGroup

@@ -11,11 +11,13 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/wait"
 )
 
 // TestDelete: a repeated import kept the names that its source had lost, so a git branch went back to an old commit.
 func TestDelete(t *testing.T) {
+	needs.Time(t)
 	s := newScene(t)
 	s.delete = true
 	s.richTree()

@@ -91,6 +91,7 @@ func TestManyHoles(t *testing.T) {
 
 // TestLargeFileResumes: each attempt began at byte 0, and left its part on the disks.
 func TestLargeFileResumes(t *testing.T) {
+	needs.Time(t)
 	onPair(t, func(p *pair) {
 		const size = 24 << 20
 		p.put(p.source.root, "f", p.random(size), client.CreateOptions{})

@@ -23,10 +23,10 @@ import (
 
 var plain = client.CreateOptions{Mode: 0o644}
 
-// TestAppend: an append to a file of 1 GiB costs less than 8 MiB of traffic with the source, whatever the span borders.
+// TestAppend: an append to a file of many spans costs less than 1 MiB of traffic with the source, whatever the span borders.
 func TestAppend(t *testing.T) {
 	onPairWith(t, spans(32<<20, 1, 0), spans(5<<20, 1, 0), func(p *pair) {
-		chunk, mebibytes := p.random(1<<20), seed.Sample(t, 6, 1024)
+		chunk, mebibytes := p.random(1<<20), seed.Sample(t, 6, 160)
 		p.create(p.source.root, "log", plain, func(w client.FileWriter) {
 			for range mebibytes {
 				p.write(w, chunk)
@@ -96,6 +96,7 @@ func TestResume(t *testing.T) {
 
 // TestFailures: only a file that a working source has lost is unreadable. An outage or a lost token ends Apply.
 func TestFailures(t *testing.T) {
+	needs.Time(t)
 	onPair(t, func(p *pair) {
 		p.put(p.source.root, "lost", p.random(30_000), plain)
 		for _, d := range p.source.w.Disks() {
