@@ -18,7 +18,7 @@ use_memory() {
   fi
 }
 case $PWD in
-*/jepsen/scenario/upgrade | */jepsen/scenario/growth) use_memory ;;
+*/jepsen/scenario/upgrade) use_memory ;;
 */blockd | */blockstore/* | */raftlog | */filecache | */jepsen/*) ;; # these test the use of a file system
 *) use_memory ;;
 esac

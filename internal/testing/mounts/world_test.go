@@ -75,9 +75,6 @@ func TestModel(t *testing.T) {
 	}
 	for s := range seed.Runs(t, 3, found...) {
 		for _, p := range protocols {
-			if p != withLeases && !seed.Chosen() && slices.Contains(found, s) {
-				continue // no real mount works so
-			}
 			t.Run(fmt.Sprint(p, "/", s), func(t *testing.T) {
 				history, err := run(t, s, p)
 				saveRecord(t, fmt.Sprint(p, "-", s), history)

@@ -28,7 +28,7 @@ const modelOpsEnv = "EGGS_MODEL_OPS"
 // would displace the subjects of focusedSeeds. Only absenceSeed has an absent disk, node and mount. Only the last three
 // of modelSeeds have budgets.
 var (
-	fastLinkSeeds = []uint64{51, 138}
+	fastLinkSeeds = []uint64{51, 154, 93, 138}
 	flashSeeds    = append(fastLinkSeeds, linkSeed)
 	otherSeeds    = append(flashSeeds, hardDiskSeed, hangSeed)
 	focusedSeeds  = append(otherSeeds, recoverySeed)

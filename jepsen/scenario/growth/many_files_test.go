@@ -76,7 +76,7 @@ func TestCommandsHaveCostClasses(t *testing.T) {
 }
 
 // TestCommandCosts: with ten times the files, no command of the first two classes reads twice the keys.
-func TestCommandCosts(t *testing.T) { compareCosts(t, 5000, 50_000, func(*laboratory) {}) }
+func TestCommandCosts(t *testing.T) { compareCosts(t, 20_000, 200_000, func(*laboratory) {}) }
 
 // compareCosts calls more with the larger cluster, before one of its disks drains.
 func compareCosts(t *testing.T, few, many int, more func(*laboratory)) {
