@@ -57,7 +57,7 @@ $(addprefix $(TOOLS)/,gotestsum staticcheck gofumpt): tools/go.mod
 # Go reuses no result of a test that runs by -exec, so only UNCACHED=1 has those settings, and records the tests' times.
 test: export GODEBUG = madvdontneed=0
 test: RECORD = $(if $(PKG),packages,short)
-test: $(TOOLS)/gotestsum ## run the quick tests, or those of PKG (./client); needs only Go, and no root (up to 4 minutes; 11 the first time)
+test: $(TOOLS)/gotestsum ## run the quick tests, or those of PKG (./client); needs only Go, and no root (on two slow cores up to 5 minutes, and 12 the first time)
 	@mkdir -p $(RESULTS) && : >$(TIMES)
 	@$(call gotest,$(RECORD),$(if $(UNCACHED),$(TESTEXEC)) -short $(or $(PKG),./...))
 	@echo; tools/skipped.sh $(RESULTS)/$(RECORD).json
@@ -84,7 +84,7 @@ needs:
 # A chosen seed would replace all fixed ones.
 check: export EGGS_SEED =
 check: export EGGS_RUNS =
-check: ## run everything that gates a change, and fail on a skipped test (40 minutes, as root, after make deps)
+check: ## run everything that gates a change, and fail on a skipped test (50 minutes, as root, after make deps)
 	@[ "$$(id -u)" = 0 ] || { echo "make check needs root, for mounts and network namespaces. make test does not." >&2; exit 1; }
 	@tools/needs.sh $(PROGRAMS) $(C_COMPILER) promtool helm qemu-system-x86_64
 	@mkdir -p $(RESULTS) && : >$(TIMES) && touch $(RESULTS)/check-began
