@@ -7,6 +7,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/model/fileattr"
 )
 
 // Hole is a long run of zeros in a file that uses no disk space.
@@ -15,7 +16,7 @@ type Hole struct{ Offset, Size int64 }
 const (
 	// minHole is the length in bytes from which a run of zeros becomes a hole. A hole ends the span before it, and
 	// shorter spans cost too many requests.
-	minHole = minWriteSpan
+	minHole = fileattr.MinHole
 	// holeBlock bounds the bytes of a hole's blocks. Blocks of mirrored files are as large, and a repair holds them in
 	// memory.
 	holeBlock = 32 << 20

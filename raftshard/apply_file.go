@@ -215,7 +215,7 @@ func (l linker) current(v *wire.LinkFile) (replaced uint64, err error) {
 	p.reported = reportedDirTime(a, v.DirTime)
 	l.edge.Interim = v.Interim && a.version() >= wire.WritebackVersion && a.follows(old, v)
 	replaced = a.linkName(p, l.edge, old)
-	a.markThin(p, old, l.edge, v)
+	a.markReplaced(p, old, l.edge, v)
 	lessor{a}.linked(p, v, lease, old.GetTarget(), l.edge.Target)
 	a.endReservation(p)
 	if !v.KeepReserved {

@@ -95,7 +95,8 @@ func (a *apply) setObjectLock(v *wire.SetObjectLock) (*wire.Result, error) {
 		current.ObjectLock = record
 		a.putEdge(&p, current, current)
 	} else {
-		s.ObjectLock, s.Thin, s.Interim = record, false, false
+		s.ObjectLock = record
+		s.Thin, s.Interim, s.Intermediate = false, false, false
 		a.tx.Set(snapshotKey(p.dir, p.hash, p.name, eggs.Time(v.Edge.Time)), encode(s))
 	}
 	a.rescan(&p)

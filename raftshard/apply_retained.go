@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 
-// A snapshot edge that owns a file counts in its directory, without the bytes that the name's next version shares
-// (docs/adr/0077). apply_retained_sums.go passes the totals upwards.
+// A snapshot edge that owns a file counts in its directory, without its holes and the bytes that the name's next
+// version shares (docs/adr/0077). apply_retained_sums.go passes the totals upwards.
 
 const (
 	// versionsPerScan bounds the snapshot edges that one ScanLinks counts. Each costs up to five reads and a write.
@@ -92,7 +93,10 @@ func (a *apply) recount(key []byte, compared *wire.VersionPair) (extents int) {
 	p := dirEntry{dir: dir, rec: a.dirs.getInAnyVolume(a.tx, dir), name: string(name), hash: hash}
 	file := eggs.InodeID(s.Target)
 	next, found := a.nextVersion(&p, t)
-	var shared uint64
+	skipsHoles := a.version() >= wire.UncountedHolesVersion
+	mayShare := next.Kind() == eggs.KindFile && next.Shard() == file.Shard()
+	mayHaveHoles := skipsHoles && s.Size >= fileattr.MinHole
+	var shared uint64 // or holes
 	switch {
 	case !s.Owned, dir.IsAnchor() && next == 0: // another edge counts it: a later one, or that of the last link
 		shared = s.Size
@@ -100,10 +104,10 @@ func (a *apply) recount(key []byte, compared *wire.VersionPair) (extents int) {
 		shared = s.Size
 	case !found:
 		return 0
-	case next.Kind() != eggs.KindFile || next.Shard() != file.Shard():
+	case !mayShare && !mayHaveHoles:
 	case file.Shard() == a.m.shard:
 		record := func(id eggs.InodeID) *FileRecord { return a.files.getInAnyVolume(a.tx, id) }
-		shared, extents = sharedBytes(a.tx, record, file, next)
+		shared, extents = uncountedBytes(a.tx, record, file, next, skipsHoles)
 	case compared.GetFile() == s.Target && compared.GetNext() == uint64(next):
 		shared = compared.Shared
 	default:
@@ -120,10 +124,19 @@ func (a *apply) recount(key []byte, compared *wire.VersionPair) (extents int) {
 	return extents
 }
 
-// sharedBytes returns how many bytes of a file are in spans that next has too, and how many extents it has read.
-func sharedBytes(
-	r statestore.Reader, record func(eggs.InodeID) *FileRecord, file, next eggs.InodeID,
-) (shared uint64, extents int) {
+// uncountedBytes returns how many bytes of a file are in spans that next has too or, with skipsHoles, in holes. It also
+// returns how many extents it has read.
+func uncountedBytes(
+	r statestore.Reader, record func(eggs.InodeID) *FileRecord, file, next eggs.InodeID, skipsHoles bool,
+) (uncounted uint64, extents int) {
+	var holes []byteRange
+	if skipsHoles {
+		holes = holesOf(file, record(file))
+	}
+	uncounted = bytesIn(holes, 0, maxFile)
+	if next.Kind() != eggs.KindFile || next.Shard() != file.Shard() {
+		return uncounted, 0
+	}
 	sorted := func(id eggs.InodeID) []extent {
 		f := record(id)
 		if f == nil || f.Nameless || !f.isShared() {
@@ -138,7 +151,7 @@ func sharedBytes(
 	}
 	kept := sorted(next)
 	if len(kept) == 0 {
-		return 0, 0
+		return uncounted, 0
 	}
 	for _, x := range sorted(file) {
 		from, to := x.offset, x.offset+x.size
@@ -147,12 +160,13 @@ func sharedBytes(
 		}
 		for i := 0; i < len(kept) && kept[i].holder == x.holder && max(from, kept[i].offset) < to; i++ {
 			if end := min(kept[i].offset+kept[i].size, to); end > from {
-				shared += end - max(from, kept[i].offset)
+				start := max(from, kept[i].offset)
+				uncounted += end - start - bytesIn(holes, x.at+start-x.offset, x.at+end-x.offset)
 				from = end
 			}
 		}
 	}
-	return shared, extents
+	return uncounted, extents
 }
 
 // precedes reports whether all spans of x come before those of y, by holder and offset.

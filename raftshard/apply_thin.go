@@ -18,15 +18,23 @@ func (a *apply) follows(old *EdgeRecord, v *wire.LinkFile) bool {
 		old.ObjectLock == nil
 }
 
-// markThin marks the snapshot edge of the version that a link has just followed. Of such versions the collector keeps
-// one a minute, or one an hour if they are interim. Only a truncation keeps its actor.
-func (a *apply) markThin(p *dirEntry, old, next *EdgeRecord, v *wire.LinkFile) {
-	if !a.follows(old, v) {
+// continuesOpen reports whether a link replaces a version of its own open(2). The exceptions are those of follows.
+func (a *apply) continuesOpen(old *EdgeRecord, v *wire.LinkFile) bool {
+	return v.SameOpen && a.version() >= wire.IntermediateVersion && old != nil && old.Target == v.Replaces &&
+		!old.Restored && old.ObjectLock == nil
+}
+
+// markReplaced marks the snapshot edge of the version that a link has just replaced. Of thin versions the collector
+// keeps one a minute, or one an hour if they are interim. They keep their actor only after a truncation.
+func (a *apply) markReplaced(p *dirEntry, old, next *EdgeRecord, v *wire.LinkFile) {
+	thin, intermediate := a.follows(old, v), a.continuesOpen(old, v)
+	if !thin && !intermediate {
 		return
 	}
 	s := snapshotOf(old, true)
-	s.Thin = true
-	if a.version() >= wire.WritebackVersion && (v.Truncates || next.Size < old.Size) {
+	s.Thin, s.Intermediate = thin, intermediate
+	truncates := a.version() >= wire.WritebackVersion && (v.Truncates || next.Size < old.Size)
+	if truncates || !thin {
 		s.Actor = a.actor()
 	} else {
 		s.Interim = old.Interim && v.Continues && a.now-eggs.Time(old.Time) < maxInterimLife

@@ -30,7 +30,8 @@ func (a *apply) restored(p *dirEntry, s *SnapshotRecord, t int64) *EdgeRecord {
 
 // disown notes that the file of a snapshot edge has a current edge again.
 func (a *apply) disown(p *dirEntry, s *SnapshotRecord, t int64) {
-	s.Owned, s.Thin, s.Interim, s.ObjectLock, s.Presences = false, false, false, nil, nil
+	s.Owned, s.ObjectLock, s.Presences = false, nil, nil
+	s.Thin, s.Interim, s.Intermediate = false, false, false
 	key := snapshotKey(p.dir, p.hash, p.name, eggs.Time(t))
 	a.tx.Set(key, encode(s))
 	a.recountLater(key)

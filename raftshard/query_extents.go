@@ -29,6 +29,7 @@ func (a *query) getExtents(v *wire.GetExtents) error {
 	fillFile(out.Attr, id, f)
 	a.answer.Answer = &wire.ShardAnswer_GetExtents{GetExtents: out}
 	holders, end, budget := map[eggs.InodeID]*FileRecord{id: f}, uint64(0), maxExamined
+	holes := map[eggs.InodeID]uint64{}
 	for i, from := range v.Offsets {
 		from = min(max(from, end), size)
 		end = from + min(v.Sizes[i], size-from)
@@ -44,9 +45,12 @@ func (a *query) getExtents(v *wire.GetExtents) error {
 				holders[x.holder] = a.anyFile(x.holder)
 			}
 			holder := holders[x.holder]
+			if _, known := holes[x.holder]; !known {
+				holes[x.holder] = heldHoles(a.r, x.holder, holder)
+			}
 			w := &wire.Extent{
 				Offset: x.at, Size: x.size, Holder: uint64(x.holder), HolderOffset: x.offset,
-				HolderBytes: holder.heldBytes(), Nameless: holder.GetNameless(),
+				HolderBytes: holder.heldBytes(), HolderHoles: holes[x.holder], Nameless: holder.GetNameless(),
 				References: holder.GetReferences(), ReferencesEver: holder.referencesEver(),
 			}
 			if out.Extents = append(out.Extents, w); v.Layouts {

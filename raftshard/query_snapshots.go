@@ -125,7 +125,7 @@ func snapshotEdgeOf(k, v []byte, withActor bool) *wire.SnapshotEdge {
 		Name: string(name), Target: s.Target, Time: int64(time), Owned: s.Owned, Thin: s.Thin,
 		Origin: s.Origin, ObjectLock: s.ObjectLock.wire(), Hidden: s.Hidden, Anchor: s.Anchor,
 		Presences: wirePresences(s.Presences), RenamedTo: s.RenamedTo, Actor: s.actor(), Interim: s.Interim,
-		Size: s.Size,
+		Size: s.Size, Intermediate: s.Intermediate,
 	}
 }
 

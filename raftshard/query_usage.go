@@ -29,14 +29,14 @@ func (a *query) listUsage(v *wire.ListUsage) error {
 	return nil
 }
 
-// compareVersions answers how much some files of this shard share with their next versions.
+// compareVersions answers how many bytes of some files of this shard are holes, or shared with their next versions.
 func (a *query) compareVersions(v *wire.VersionPairs) error {
 	record := func(id eggs.InodeID) *FileRecord {
 		f, _ := load[FileRecord](a.r, key1(tableFile, id))
 		return f
 	}
 	for _, p := range v.GetPairs() {
-		p.Shared, _ = sharedBytes(a.r, record, eggs.InodeID(p.File), eggs.InodeID(p.Next))
+		p.Shared, _ = uncountedBytes(a.r, record, eggs.InodeID(p.File), eggs.InodeID(p.Next), true)
 	}
 	a.answer.Answer = &wire.ShardAnswer_CompareVersions{CompareVersions: v}
 	return nil

@@ -2065,6 +2065,7 @@ type SnapshotRecord struct {
 	Interim       bool              `protobuf:"varint,12,opt,name=interim,proto3" json:"interim,omitempty"`                     // as in wire.SnapshotEdge. Since protocol version 24
 	Retained      uint64            `protobuf:"varint,13,opt,name=retained,proto3" json:"retained,omitempty"`                   // the bytes with which it counts in its directory. Since protocol version 27
 	Outlived      bool              `protobuf:"varint,14,opt,name=outlived,proto3" json:"outlived,omitempty"`                   // of a link: it was not its file's last name. Since protocol version 29
+	Intermediate  bool              `protobuf:"varint,15,opt,name=intermediate,proto3" json:"intermediate,omitempty"`           // as in wire.SnapshotEdge. Since protocol version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2193,6 +2194,13 @@ func (x *SnapshotRecord) GetRetained() uint64 {
 func (x *SnapshotRecord) GetOutlived() bool {
 	if x != nil {
 		return x.Outlived
+	}
+	return false
+}
+
+func (x *SnapshotRecord) GetIntermediate() bool {
+	if x != nil {
+		return x.Intermediate
 	}
 	return false
 }
@@ -2568,7 +2576,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"compliance\x18\x02 \x01(\bR\n" +
 	"compliance\x12\x1d\n" +
 	"\n" +
-	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xb6\x03\n" +
+	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xda\x03\n" +
 	"\x0eSnapshotRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x14\n" +
 	"\x05owned\x18\x02 \x01(\bR\x05owned\x12\x12\n" +
@@ -2586,7 +2594,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x05actor\x18\v \x01(\fR\x05actor\x12\x18\n" +
 	"\ainterim\x18\f \x01(\bR\ainterim\x12\x1a\n" +
 	"\bretained\x18\r \x01(\x04R\bretained\x12\x1a\n" +
-	"\boutlived\x18\x0e \x01(\bR\boutlived\"I\n" +
+	"\boutlived\x18\x0e \x01(\bR\boutlived\x12\"\n" +
+	"\fintermediate\x18\x0f \x01(\bR\fintermediate\"I\n" +
 	"\x11ReservationRecord\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"\xcb\x01\n" +

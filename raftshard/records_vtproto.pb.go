@@ -1835,6 +1835,16 @@ func (m *SnapshotRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Intermediate {
+		i--
+		if m.Intermediate {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x78
+	}
 	if m.Outlived {
 		i--
 		if m.Outlived {
@@ -2852,6 +2862,9 @@ func (m *SnapshotRecord) SizeVT() (n int) {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Retained))
 	}
 	if m.Outlived {
+		n += 2
+	}
+	if m.Intermediate {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -7506,6 +7519,26 @@ func (m *SnapshotRecord) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.Outlived = bool(v != 0)
+		case 15:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Intermediate", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Intermediate = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

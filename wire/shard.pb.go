@@ -3722,9 +3722,11 @@ type LinkFile struct {
 	// version 20, and not with archive.
 	Base *FileAttrs `protobuf:"bytes,18,opt,name=base,proto3" json:"base,omitempty"`
 	// Since version 24, and only with follows.
-	Interim       bool `protobuf:"varint,19,opt,name=interim,proto3" json:"interim,omitempty"`     // no program has asked for this version
-	Continues     bool `protobuf:"varint,20,opt,name=continues,proto3" json:"continues,omitempty"` // the writer of the replaced version goes on, so an interim one need not be retained
-	Truncates     bool `protobuf:"varint,21,opt,name=truncates,proto3" json:"truncates,omitempty"` // it removes bytes of the replaced version, whose snapshot edge therefore names the actor
+	Interim   bool `protobuf:"varint,19,opt,name=interim,proto3" json:"interim,omitempty"`     // no program has asked for this version
+	Continues bool `protobuf:"varint,20,opt,name=continues,proto3" json:"continues,omitempty"` // the writer of the replaced version goes on, so an interim one need not be retained
+	Truncates bool `protobuf:"varint,21,opt,name=truncates,proto3" json:"truncates,omitempty"` // it removes bytes of the replaced version, whose snapshot edge therefore names the actor
+	// Since version 33, and only with replaces: one open(2) has made all changes of the replaced version and of this one.
+	SameOpen      bool `protobuf:"varint,22,opt,name=same_open,json=sameOpen,proto3" json:"same_open,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3902,6 +3904,13 @@ func (x *LinkFile) GetContinues() bool {
 func (x *LinkFile) GetTruncates() bool {
 	if x != nil {
 		return x.Truncates
+	}
+	return false
+}
+
+func (x *LinkFile) GetSameOpen() bool {
+	if x != nil {
+		return x.SameOpen
 	}
 	return false
 }
@@ -11894,6 +11903,7 @@ type Extent struct {
 	// Since version 13.
 	References     uint64 `protobuf:"varint,8,opt,name=references,proto3" json:"references,omitempty"`                               // how many extents of other files refer to the holder
 	ReferencesEver uint64 `protobuf:"varint,9,opt,name=references_ever,json=referencesEver,proto3" json:"references_ever,omitempty"` // the same, including those that were dropped: it changes only when one is added
+	HolderHoles    uint64 `protobuf:"varint,10,opt,name=holder_holes,json=holderHoles,proto3" json:"holder_holes,omitempty"`         // the part of holder_bytes that is known to be holes. Since version 33
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -11987,6 +11997,13 @@ func (x *Extent) GetReferences() uint64 {
 func (x *Extent) GetReferencesEver() uint64 {
 	if x != nil {
 		return x.ReferencesEver
+	}
+	return 0
+}
+
+func (x *Extent) GetHolderHoles() uint64 {
+	if x != nil {
+		return x.HolderHoles
 	}
 	return 0
 }
@@ -12559,6 +12576,7 @@ type SnapshotEdge struct {
 	Checkpoint    bool   `protobuf:"varint,16,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`              // it is the unfinished version from which a silent mount may continue its file
 	Size          uint64 `protobuf:"varint,17,opt,name=size,proto3" json:"size,omitempty"`                          // of its file; an erased version always has it
 	ActorTag      uint64 `protobuf:"fixed64,18,opt,name=actor_tag,json=actorTag,proto3" json:"actor_tag,omitempty"` // in place of an actor that the client may not see: equal for equal ones. Since version 30
+	Intermediate  bool   `protobuf:"varint,19,opt,name=intermediate,proto3" json:"intermediate,omitempty"`          // a link with LinkFile.same_open has replaced it. Since version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12717,6 +12735,13 @@ func (x *SnapshotEdge) GetActorTag() uint64 {
 		return x.ActorTag
 	}
 	return 0
+}
+
+func (x *SnapshotEdge) GetIntermediate() bool {
+	if x != nil {
+		return x.Intermediate
+	}
+	return false
 }
 
 type SnapshotEdges struct {
@@ -15711,7 +15736,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\" \n" +
 	"\fNamesOrdered\x12\x10\n" +
-	"\x03end\x18\x01 \x01(\bR\x03end\"\xf1\x04\n" +
+	"\x03end\x18\x01 \x01(\bR\x03end\"\x8e\x05\n" +
 	"\bLinkFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -15736,7 +15761,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04base\x18\x12 \x01(\v2\x14.eggs.wire.FileAttrsR\x04base\x12\x18\n" +
 	"\ainterim\x18\x13 \x01(\bR\ainterim\x12\x1c\n" +
 	"\tcontinues\x18\x14 \x01(\bR\tcontinues\x12\x1c\n" +
-	"\ttruncates\x18\x15 \x01(\bR\ttruncates\"\xd5\x01\n" +
+	"\ttruncates\x18\x15 \x01(\bR\ttruncates\x12\x1b\n" +
+	"\tsame_open\x18\x16 \x01(\bR\bsameOpen\"\xd5\x01\n" +
 	"\tFileAttrs\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\rR\x03uid\x12\x10\n" +
@@ -16372,7 +16398,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x18\n" +
 	"\aoffsets\x18\x03 \x03(\x04R\aoffsets\x12\x14\n" +
 	"\x05sizes\x18\x04 \x03(\x04R\x05sizes\x12\x18\n" +
-	"\alayouts\x18\x05 \x01(\bR\alayouts\"\xa9\x02\n" +
+	"\alayouts\x18\x05 \x01(\bR\alayouts\"\xcc\x02\n" +
 	"\x06Extent\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x16\n" +
@@ -16384,7 +16410,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"references\x18\b \x01(\x04R\n" +
 	"references\x12'\n" +
-	"\x0freferences_ever\x18\t \x01(\x04R\x0ereferencesEver\"o\n" +
+	"\x0freferences_ever\x18\t \x01(\x04R\x0ereferencesEver\x12!\n" +
+	"\fholder_holes\x18\n" +
+	" \x01(\x04R\vholderHoles\"o\n" +
 	"\aExtents\x12+\n" +
 	"\aextents\x18\x01 \x03(\v2\x11.eggs.wire.ExtentR\aextents\x12#\n" +
 	"\x04attr\x18\x02 \x01(\v2\x0f.eggs.wire.AttrR\x04attr\x12\x12\n" +
@@ -16433,7 +16461,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\tpresences\x18\b \x01(\bR\tpresences\x12\x16\n" +
 	"\x06actors\x18\t \x01(\bR\x06actors\x12\x1a\n" +
 	"\bretained\x18\n" +
-	" \x01(\bR\bretained\"\x93\x04\n" +
+	" \x01(\bR\bretained\"\xb7\x04\n" +
 	"\fSnapshotEdge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x12\n" +
@@ -16457,7 +16485,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"checkpoint\x18\x10 \x01(\bR\n" +
 	"checkpoint\x12\x12\n" +
 	"\x04size\x18\x11 \x01(\x04R\x04size\x12\x1b\n" +
-	"\tactor_tag\x18\x12 \x01(\x06R\bactorTag\"\xe6\x01\n" +
+	"\tactor_tag\x18\x12 \x01(\x06R\bactorTag\x12\"\n" +
+	"\fintermediate\x18\x13 \x01(\bR\fintermediate\"\xe6\x01\n" +
 	"\rSnapshotEdges\x12-\n" +
 	"\x05edges\x18\x01 \x03(\v2\x17.eggs.wire.SnapshotEdgeR\x05edges\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x12\n" +

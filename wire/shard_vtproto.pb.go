@@ -4798,6 +4798,18 @@ func (m *LinkFile) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SameOpen {
+		i--
+		if m.SameOpen {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xb0
+	}
 	if m.Truncates {
 		i--
 		if m.Truncates {
@@ -12833,6 +12845,11 @@ func (m *Extent) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.HolderHoles != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.HolderHoles))
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.ReferencesEver != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ReferencesEver))
 		i--
@@ -13435,6 +13452,18 @@ func (m *SnapshotEdge) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Intermediate {
+		i--
+		if m.Intermediate {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x98
 	}
 	if m.ActorTag != 0 {
 		i -= 8
@@ -18187,6 +18216,9 @@ func (m *LinkFile) SizeVT() (n int) {
 	if m.Truncates {
 		n += 3
 	}
+	if m.SameOpen {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -21404,6 +21436,9 @@ func (m *Extent) SizeVT() (n int) {
 	if m.ReferencesEver != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ReferencesEver))
 	}
+	if m.HolderHoles != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.HolderHoles))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -21681,6 +21716,9 @@ func (m *SnapshotEdge) SizeVT() (n int) {
 	}
 	if m.ActorTag != 0 {
 		n += 10
+	}
+	if m.Intermediate {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -31560,6 +31598,26 @@ func (m *LinkFile) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.Truncates = bool(v != 0)
+		case 22:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SameOpen", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SameOpen = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -48842,6 +48900,25 @@ func (m *Extent) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 					break
 				}
 			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field HolderHoles", wireType)
+			}
+			m.HolderHoles = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.HolderHoles |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -50627,6 +50704,26 @@ func (m *SnapshotEdge) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 			}
 			m.ActorTag = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
+		case 19:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Intermediate", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Intermediate = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

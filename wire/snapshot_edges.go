@@ -14,8 +14,8 @@ const uncountedRepeats = 1000
 
 // NewerVersions returns, for each edge of a page, how many versions of its name follow it: the number that
 // eggs.SnapshotPolicy.Counts takes. A file that was restored has several edges, and counts once. Its earlier edges hold
-// no content, and get a number that no policy retains. So does an erased version, which never counts. A directory
-// counts each time.
+// no content, and get a number that no policy retains. So does an erased version, which never counts, and an
+// intermediate one, since the last version of its open(2) stands for it. A directory counts each time.
 func NewerVersions(edges []*SnapshotEdge) []int {
 	newer := make([]int, len(edges))
 	files, origins := make(map[uint64]bool), make(map[int64]bool)
@@ -29,6 +29,9 @@ func NewerVersions(edges []*SnapshotEdge) []int {
 		switch {
 		case e.Hidden && e.Target != 0:
 			newer[i], files[e.Target] = math.MaxInt, true
+			continue
+		case e.Intermediate:
+			newer[i] = math.MaxInt
 			continue
 		case e.Target == 0, e.Interim: // a job's writeback must not push out the version from before it
 			continue

@@ -20,8 +20,8 @@ type history struct {
 	dir   eggs.InodeID
 	now   eggs.Time // of the directory's group
 	early bool      // the directory may have been postponed
-	// outOfOrder is set in a budgetPass, a lostPass and expireErased, which remove edges between others. A budget needs
-	// their bytes.
+	// outOfOrder is set in a budgetPass, a lostPass and expireUncounted, which remove edges between others. A budget
+	// needs their bytes.
 	outOfOrder bool
 	thins      bool // set in thinning.remove, whose removals leave past times complete
 

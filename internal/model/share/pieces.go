@@ -96,9 +96,7 @@ func (s sourceExtents) within(p Piece) (all []Extent) {
 		if x.End() > p.At+p.Size {
 			break
 		}
-		for _, h := range s.source.HolesIn(x.Range) {
-			x.holeBytes += h.Size
-		}
+		x.holeBytes = s.source.holeBytesIn(x.Range)
 		x.Offset += p.Offset - p.At
 		all = append(all, x)
 	}

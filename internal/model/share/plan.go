@@ -55,6 +55,9 @@ func PlanVersion(w Writer, src *Source, unchanged []Range, size int64) (Plan, er
 	if err != nil || len(extents) == 0 && src.ID.Shard() != w.ID().Shard() {
 		return Plan{}, err
 	}
+	for i, x := range extents {
+		extents[i].holeBytes = src.holeBytesIn(x.Range)
+	}
 	return plan(extents, unchanged, size), nil
 }
 
@@ -128,12 +131,12 @@ func dropSparseHolders(extents []Extent, maxUnused, small int64) []Extent {
 	for _, x := range extents {
 		h := byID[x.Holder]
 		if h == nil {
-			h = &usage{held: x.HolderBytes}
+			h = &usage{held: x.held()}
 			byID[x.Holder] = h
 			holders = append(holders, h)
 			unused += h.held
 		}
-		h.used += x.Size
+		h.used += x.used()
 		h.data += x.Size - x.holeBytes
 	}
 	for _, h := range holders {

@@ -78,7 +78,7 @@ func compact(extents []Extent, unchanged []Range, size int64) (kept []Extent) {
 		changed -= r.Size
 	}
 	for _, x := range extents {
-		used[x.Holder] += x.Size
+		used[x.Holder] += x.used()
 	}
 	budget := max(minBudget, budgetRatio*changed)
 	spend := func(bytes int64) bool {
@@ -100,7 +100,7 @@ func compact(extents []Extent, unchanged []Range, size int64) (kept []Extent) {
 		kept = append(kept, extents[:keep]...)
 		extents = extents[n:]
 	}
-	return slices.DeleteFunc(kept, func(x Extent) bool { return 2*used[x.Holder] < x.HolderBytes && spend(x.Size) })
+	return slices.DeleteFunc(kept, func(x Extent) bool { return 2*used[x.Holder] < x.held() && spend(x.Size) })
 }
 
 // firstToMerge returns the index from which each extent is at most twice as long as all later ones together. It

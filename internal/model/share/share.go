@@ -35,8 +35,15 @@ type Extent struct {
 	// As in wire.Extent.
 	References, ReferencesEver uint64
 
-	holeBytes int64 // of the range; set by PlanPieces
+	holeBytes   int64 // of the range; set by PlanVersion and PlanPieces
+	holderHoles int64 // the part of HolderBytes that is known to be holes
 }
+
+// held returns the bytes that keeping the holder costs. Holes cost none.
+func (x Extent) held() int64 { return x.HolderBytes - x.holderHoles }
+
+// used returns the extent's part of held.
+func (x Extent) used() int64 { return x.Size - min(x.holeBytes, x.holderHoles) }
 
 // Writer is a file under construction that can share spans. The writers of a client.Client implement it.
 type Writer interface {
@@ -91,8 +98,9 @@ func Find(ctx context.Context, query Query, src *Source, ranges []Range, want fu
 	}
 	for _, x := range got.GetExtents() {
 		if !slices.ContainsFunc(x.Layouts, worse) {
+			r := Range{int64(x.Offset), int64(x.Size)}
 			all = append(all, Extent{
-				Range:  Range{int64(x.Offset), int64(x.Size)},
+				Range: r, holderHoles: int64(x.HolderHoles),
 				Holder: eggs.InodeID(x.Holder), HolderAt: int64(x.HolderOffset),
 				HolderBytes: int64(x.HolderBytes), Nameless: x.Nameless,
 				References: x.References, ReferencesEver: x.ReferencesEver,
@@ -104,6 +112,13 @@ func Find(ctx context.Context, query Query, src *Source, ranges []Range, want fu
 
 // HolesIn returns the holes of a source within a range.
 func (s *Source) HolesIn(r Range) []Range { return Clip(s.Holes, r) }
+
+func (s *Source) holeBytesIn(r Range) (n int64) {
+	for _, h := range s.HolesIn(r) {
+		n += h.Size
+	}
+	return n
+}
 
 // Clip returns the parts of some ranges that are within r.
 func Clip(all []Range, r Range) (parts []Range) {
