@@ -33,6 +33,7 @@ const (
 // mainTests have found most faults, so they get mainShare of the time.
 var mainTests = []string{
 	"fuse.TestRandomMounts",
+	"fuse.TestRandomPrograms",
 	"internal/testing/mounts.TestModel",
 	"internal/testing/mounts.TestSharing",
 	"internal/testing/mounts.TestSharingOnNodes",
