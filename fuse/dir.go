@@ -25,7 +25,11 @@ func (f *fileSystem) replyEntry(out *gofuse.EntryOut, e *vfs.Entry, err error) g
 		f.fillAttr(&out.Attr, &e.Attr)
 		f.acls.show(e.ID, hasACL(&e.Attr.Attr))
 		out.NodeId, out.Generation = f.node(e.ID), f.vfs.Generation(e.ID)
-		f.volumes.note(e.ID, e.Volume)
+		if e.IsAlias {
+			out.NodeId = f.aliases.add(e.ID)
+		} else {
+			f.volumes.note(e.ID, e.Volume)
+		}
 		if out.SetAttrTimeout(e.Timeout); f.mayHaveOldACL(&e.Attr.Attr) {
 			out.SetAttrTimeout(0)
 		}
@@ -70,6 +74,7 @@ func (f *fileSystem) lookup(ctx context.Context, in *gofuse.InHeader, name strin
 	r := f.dirTimes.begin(in.Pid)
 	c := callerOf(in, false)
 	c.Reopens = f.isSamba(in) // it opens each file with O_PATH, and then through /proc/self/fd
+	c.Renames = func() bool { return procfs.Renames(in.Pid, name) }
 	e, err := f.vfs.Lookup(ctx, c, f.inode(in.NodeId), name)
 	if name == snapshotDirName && isAbsent(&e, err) {
 		return f.lookupSnapshot(ctx, in, name, out)
@@ -80,7 +85,7 @@ func (f *fileSystem) lookup(ctx context.Context, in *gofuse.InHeader, name strin
 		e, err = f.vfs.Lookup(ctx, c, dir, name)
 	}
 	limit, denied := f.checkPastLookup(ctx, in, name, &e.Attr.Attr, err)
-	if err == nil && denied != nil && e.ID != 0 {
+	if err == nil && denied != nil && e.ID != 0 && !e.IsAlias {
 		f.vfs.Forget(e.ID, 1)
 	}
 	e.NameTimeout = min(e.NameTimeout, limit)
@@ -94,6 +99,10 @@ func (f *fileSystem) isSamba(in *gofuse.InHeader) bool {
 
 // Forget says that the kernel has forgotten a node.
 func (f *fileSystem) Forget(node, lookups uint64) {
+	if isAlias(node) {
+		f.aliases.forget(node)
+		return
+	}
 	if f.inSnapshot(node) {
 		f.snapshots.forget(node, lookups)
 	} else {

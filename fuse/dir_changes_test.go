@@ -143,3 +143,22 @@ func TestRenameOfRenamedDirectory(t *testing.T) {
 		}
 	}
 }
+
+// TestMoveOfMovedDirectory: the kernel has a directory under the parent from which another mount has moved it, and
+// can't move that name during a rename(2). The directory is in use, so the kernel can't drop the name either.
+func TestMoveOfMovedDirectory(t *testing.T) {
+	r := newTestMount(t)
+	r.python(`
+other = os.environ["O"] + "/"
+for d in "new", "running", "done", "new/job": os.mkdir(d)
+job = os.open("new/job", os.O_RDONLY)
+for _ in range(2):
+    os.rename(other + "new/job", other + "running/job")
+    os.rename("running/job", "done/job")
+    os.rename(other + "done/job", other + "new/job")
+    os.rename("new/job", "running/job")
+    os.rename("running/job", "new/job")
+os.close(os.open("result", os.O_WRONLY | os.O_CREAT, dir_fd=job))
+assert os.listdir("new/job") == os.listdir(other + "new/job") == ["result"]
+assert os.stat("new/job").st_ino == os.fstat(job).st_ino`)
+}

@@ -14,11 +14,16 @@ import (
 // openForExec is the flag that the kernel adds when it opens a program to run it.
 const openForExec = 0x20
 
-// mayBypass reports whether Config.DirectIO applies to an open.
-func (f *fileSystem) mayBypass(in *gofuse.InHeader, flags uint32) bool {
+// mayBypass reports whether an open should bypass the page cache.
+func (f *fileSystem) mayBypass(in *gofuse.InHeader, flags uint32, h *vfs.Handle) bool {
 	// Each request of a synchronous direct write would be synced, and a changeable file published in the middle of it.
 	syncs := flags&unix.O_ACCMODE != unix.O_RDONLY && (flags&unix.O_DSYNC != 0 || f.config.Sync)
-	if !f.config.DirectIO || syncs || flags&(openForExec|unix.O_DIRECT) != 0 {
+	switch {
+	case syncs || flags&(openForExec|unix.O_DIRECT) != 0:
+		return false
+	case h.AppendsToChangeable(): // the kernel then sends each call whole, if it fits into a request
+		return true
+	case !f.config.DirectIO:
 		return false
 	}
 	forRing, known := procfs.InRing(in.Pid) // a positionGuard must see the program's calls

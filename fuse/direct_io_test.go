@@ -55,8 +55,9 @@ func TestWhichOpensBypassTheCache(t *testing.T) {
 		want       string
 	}{
 		{"default", func(*Config) {}, false, ""},
+		{"changeable", func(*Config) {}, true, "appended"},
 		{"direct-io", withDirectIO, false, "new replaced appended read"},
-		{"direct-io, changeable", withDirectIO, true, "new replaced read"},
+		{"direct-io, changeable", withDirectIO, true, "new replaced appended read"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Setenv("EGGS_TEST_DIRECT_IO", "")

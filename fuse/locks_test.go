@@ -151,3 +151,43 @@ func TestUnlockNamesCaller(t *testing.T) {
 		t.Errorf("process %d, want %d", got, in.Pid)
 	}
 }
+
+// TestReadOnlyMountSharesLocks: it also gets the lines of a log that are not published yet.
+func TestReadOnlyMountSharesLocks(t *testing.T) {
+	r := newChangeable(t)
+	_, readOnly := r.mount(func(c *Config) { c.ReadOnly = true })
+	r.sh(`R='` + readOnly + `'; echo one >>log
+		if flock log flock -n -s "$R/log" true; then echo "it has passed a lock"; exit 1; fi
+		if flock -s "$R/log" flock -n log true; then echo "its lock was passed"; exit 1; fi`)
+	log, err := os.OpenFile(r.path("log"), os.O_WRONLY|os.O_APPEND, 0)
+	r.ok(err)
+	defer log.Close()
+	_, err = log.WriteString("two\n")
+	r.ok(err)
+	if got, err := os.ReadFile(readOnly + "/log"); string(got) != "one\ntwo\n" {
+		t.Errorf("the log has %q, %v", got, err)
+	}
+}
+
+// TestLockBesideReader: the holder of a lock never reads an overwritten file from the cache, and a reader without a
+// lock never reads two versions.
+func TestLockBesideReader(t *testing.T) {
+	newTestMount(t).python(`
+import errno, fcntl
+def save(content):
+    with open(os.environ["O"] + "/f", "wb") as f: f.write(content)
+save(b"old" * 100000)
+reader, holder = open("f", "rb", 0), open("f", "rb", 0)
+head = reader.read(5)
+save(b"new")
+fcntl.flock(holder, fcntl.LOCK_SH)
+try: raise AssertionError(holder.read(3))
+except OSError as e: assert e.errno == errno.ESTALE, e
+assert head + reader.readall() == b"old" * 100000
+fcntl.flock(holder, fcntl.LOCK_UN); reader.close()
+for content in b"new", b"a longer one":
+    save(content)
+    fcntl.flock(holder, fcntl.LOCK_SH)
+    assert os.pread(holder.fileno(), 100, 0) == content and os.fstat(holder.fileno()).st_size == len(content)
+    fcntl.flock(holder, fcntl.LOCK_UN)`)
+}

@@ -93,6 +93,8 @@ func (p *passthrough) opened(node uint64, flags uint32, h *vfs.Handle, out *gofu
 		h.SetDirectIO()
 	case flags&unix.O_DIRECT != 0:
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO
+	default:
+		h.SetBacked()
 	}
 }
 

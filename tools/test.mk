@@ -134,7 +134,7 @@ $(DEBIAN_KERNEL)/vmlinuz: tools/kernel/fetch.sh
 	@tools/kernel/fetch.sh $(DEBIAN_KERNEL)
 
 # The tests whose subject differs most between kernels.
-KERNEL_SAMPLE := ^Test(DirectIONeedsMappings|RingKeepsPositions|UnlockAwaitsQueuedWriteback|FailedLookupKeepsMounts|BoundFile|ShutdownWritesBack|ReadFromCache|Mmap|KeylessRights)
+KERNEL_SAMPLE := ^Test(DirectIONeedsMappings|AppendsLeaveNoStalePages|RingKeepsPositions|UnlockAwaitsQueuedWriteback|FailedLookupKeepsMounts|BoundFile|ShutdownWritesBack|ReadFromCache|Mmap|KeylessRights)
 check-kernel: build $(DEBIAN_KERNEL)/vmlinuz
 	@$(GO) test -vet=off -c -o $(BIN)/kernel/ ./fuse ./jepsen/scenario/users
 	@cp $(addprefix $(BIN)/,eggs eggsnode eggsfuse) $(BIN)/kernel/

@@ -47,6 +47,7 @@ type Node struct {
 	dropping atomic.Bool   // set with turn, before stale is cleared
 	leased   atomic.Bool   // see KeepLeased
 	refills  refills
+	tail     tail
 	size     sizeState
 	growth   atomic.Pointer[Range] // see HideGrowth
 
@@ -110,6 +111,11 @@ func (n *Node) dropStale() {
 		n.size.drops.Add(1)
 		n.size.ignored.Store(true)
 	}
+}
+
+func (n *Node) store(off int64, p []byte) {
+	defer n.Filling()()
+	n.cache.Kernel.StorePage(n.id, off, p)
 }
 
 // Valid reports whether the pages are neither stale nor being dropped.

@@ -72,18 +72,24 @@ func (r *refills) noteWrite(pages Range) Range {
 
 // Wrote follows a write through the page cache.
 func (n *Node) Wrote(pages Range) {
+	n.tail.fill(0)
 	stale := n.refills.noteWrite(pages)
-	if stale.From >= stale.To {
-		return
+	if stale.From < stale.To && !n.dropBriefly(stale) {
+		n.refills.beginDrop(stale)() // it may still end during the next write
 	}
+}
+
+// dropBriefly drops pages, and reports whether that has ended within maxRefillWait.
+func (n *Node) dropBriefly(pages Range) bool {
 	dropped := make(chan struct{})
 	go func() {
 		defer close(dropped)
-		n.cache.Kernel.InvalidateRange(n.id, stale.From, stale.To-stale.From)
+		n.cache.Kernel.InvalidateRange(n.id, pages.From, pages.To-pages.From)
 	}()
 	select {
 	case <-dropped:
+		return true
 	case <-time.After(maxRefillWait):
-		n.refills.beginDrop(stale)() // it may still end during the next write
+		return false
 	}
 }

@@ -53,7 +53,7 @@ func (n *Node) StoreSize(size int64, last []byte, unchanged func() bool) {
 	n.turn <- struct{}{}
 	defer func() { <-n.turn }()
 	if last != nil && !n.Stale() && unchanged() {
-		n.cache.Kernel.StorePage(n.id, size-1, last)
+		n.store(size-1, last)
 		if !unchanged() {
 			n.cache.Drop(n.id)
 		}
@@ -63,7 +63,7 @@ func (n *Node) StoreSize(size int64, last []byte, unchanged func() bool) {
 // ForceSize is StoreSize for a file that other mounts write, whose recalls invalidate pages at any time.
 func (n *Node) ForceSize(size int64, last []byte) {
 	if last != nil {
-		n.cache.Kernel.StorePage(n.id, size-1, last)
+		n.store(size-1, last)
 		n.cache.Kernel.InvalidateRange(n.id, size-1, 1)
 	}
 }

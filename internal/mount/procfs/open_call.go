@@ -2,9 +2,7 @@ package procfs
 
 import (
 	"encoding/binary"
-	"os"
 	"runtime"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -19,18 +17,17 @@ const (
 // decodeOpen reports whether the fields of a thread's /proc/PID/syscall are a call that opens a path, and returns its
 // flags. They are 0 if they cannot be read.
 func decodeOpen(thread uint32, fields []string) (flags uint64, opens bool) {
-	var call [4]uint64 // the number, and three arguments
-	if len(fields) < len(call) {
+	call, ok := decodeCall(fields)
+	if !ok {
 		return 0, false
-	}
-	for i := range call {
-		call[i], _ = strconv.ParseUint(fields[i], 0, 64) // -1 says that the thread is in no call
 	}
 	switch isAMD64 := runtime.GOARCH == "amd64"; {
 	case call[0] == unix.SYS_OPENAT:
 		return call[3], true
 	case call[0] == unix.SYS_OPENAT2: // the flags are the first field of struct open_how
-		flags, _ = Query(mapsTimeout, func() uint64 { return readWord(thread, call[3]) })
+		if how := readMemory(thread, call[3], 8); len(how) == 8 {
+			flags = binary.NativeEndian.Uint64(how)
+		}
 		return flags, true
 	case call[0] == sysOpen && isAMD64:
 		return call[2], true
@@ -38,16 +35,6 @@ func decodeOpen(thread uint32, fields []string) (flags uint64, opens bool) {
 		return unix.O_WRONLY | unix.O_CREAT | unix.O_TRUNC, true
 	}
 	return 0, false
-}
-
-// readWord returns 8 bytes of a thread's memory, or 0. It can block; see Query.
-func readWord(thread uint32, address uint64) uint64 {
-	var word [8]byte
-	if memory, err := os.Open(procPath(thread, "/mem")); err == nil {
-		_, _ = memory.ReadAt(word[:], int64(address))
-		memory.Close()
-	}
-	return binary.NativeEndian.Uint64(word[:])
 }
 
 // InOpen reports whether a thread is blocked in a call that opens a path.

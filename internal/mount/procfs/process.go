@@ -161,8 +161,7 @@ func TerminationPending(pid uint32) bool {
 // readSyscall returns /proc/PID/syscall: the number and arguments of the call in which a thread is blocked, or
 // "running". It returns "" if the thread cannot be inspected.
 func readSyscall(pid uint32) string {
-	text, _ := os.ReadFile(procPath(pid, "/syscall"))
-	return strings.TrimSpace(string(text))
+	return strings.TrimSpace(readSmall(pid, "/syscall"))
 }
 
 // A thread that has sent a FUSE request goes to sleep as soon as it is scheduled.

@@ -1,6 +1,8 @@
 package procfs
 
 import (
+	"encoding/binary"
+	"slices"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -28,13 +30,30 @@ func InWrite(thread uint32) (is, known bool) {
 	return false, number == unix.SYS_FTRUNCATE
 }
 
-// WriteSize returns the number of bytes of the write(2) or pwrite(2) for which a thread has sent a FUSE request. It
-// returns 0 for any other call, and if the thread's calls are hidden from the mount.
+// WriteSize returns the number of bytes of the write(2), writev(2) or similar call for which a thread has sent a FUSE
+// request. It returns 0 for any other call, and if the thread's calls are hidden from the mount.
 func WriteSize(thread uint32) int64 {
-	call := awaitSyscall(thread) // number, fd, buffer, count
-	if len(call) < 4 || call[0] != strconv.Itoa(unix.SYS_WRITE) && call[0] != strconv.Itoa(unix.SYS_PWRITE64) {
+	call, _ := decodeCall(awaitSyscall(thread)) // number, fd, buffer, count
+	switch call[0] {
+	case unix.SYS_WRITE, unix.SYS_PWRITE64:
+		return int64(call[3])
+	case unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2:
+		return vectorSize(thread, call[2], int(min(call[3], maxParts)))
+	}
+	return 0
+}
+
+// maxParts is the kernel's limit for the parts of a writev(2).
+const maxParts = 1024
+
+// vectorSize returns the total length of an array of struct iovec in a thread's memory, or 0.
+func vectorSize(thread uint32, address uint64, parts int) (size int64) {
+	vector := readMemory(thread, address, parts*unix.SizeofIovec)
+	if len(vector) < parts*unix.SizeofIovec {
 		return 0
 	}
-	size, _ := strconv.ParseInt(call[3], 0, 64)
+	for part := range slices.Chunk(vector, unix.SizeofIovec) {
+		size += int64(binary.NativeEndian.Uint64(part[8:]))
+	}
 	return size
 }

@@ -18,7 +18,7 @@ func TestWriteSize(t *testing.T) {
 		want  int64
 	}{
 		"write":  {func(fd int) (int, error) { return unix.Write(fd, data) }, int64(len(data))},
-		"writev": {func(fd int) (int, error) { return unix.Writev(fd, [][]byte{data}) }, 0},
+		"writev": {func(fd int) (int, error) { return unix.Writev(fd, [][]byte{data[:5], data[5:]}) }, int64(len(data))},
 	} {
 		var pipe [2]int
 		require.NoError(t, unix.Pipe2(pipe[:], unix.O_CLOEXEC))

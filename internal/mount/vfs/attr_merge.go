@@ -28,6 +28,15 @@ func areVersions(a, b *client.Attr) bool {
 	return sameAnchor || nodeOf(a) == nodeOf(b) || historyOf(a).Origin == historyOf(b).Origin
 }
 
+// hasVersion reports whether an inode is known to be a version of the open file. io or inodeTable.mu is held.
+func (f *file) hasVersion(a *client.Attr) bool {
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	own := f.attr
+	own.ID = f.id
+	return areVersions(a, &own) || f.base.ID != 0 && areVersions(a, &f.base)
+}
+
 // merged returns the file's attributes with the changes from base to theirs. meta is held.
 func (f *file) merged(theirs *client.Attr) client.Attr {
 	a := f.snapshot()

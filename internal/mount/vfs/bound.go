@@ -57,7 +57,7 @@ func (fs *FS) isOutdated(ctx context.Context, h *Handle) (bool, error) {
 		a, err := fs.followRename(ctx, h.node, at)
 		return a == nil && err == nil, err
 	}
-	return err == nil && e.Target != h.reader.id, err
+	return err == nil && e.Target != h.shownReader().id, err
 }
 
 // followRename returns the newest version of a node that has lost a name, if another mount has renamed it, or nil.

@@ -6,14 +6,17 @@ import "context"
 // at most once, before the handle is in use. Unlike a handle with DirectIO, it shares its node's pages with others, and
 // so keeps them valid.
 //
-// A handle for reading and writing stays cached, since write leases follow its pages. So does one that appends to a
-// changeable file: the kernel may split a direct writev(2) anywhere, and an append must stay whole. And so does a
-// writer beside a possible mapping, whose writeback could overtake it.
+// A handle for reading and writing stays cached, since write leases follow its pages. So does a writer beside a
+// possible mapping, whose writeback could overtake it.
 func (h *Handle) TryBypass() bool {
-	appendsToShared := h.mayWrite() && h.appends() && h.file.isChangeable()
 	besideMapping := h.mayWrite() && h.file.pages.Mappable()
-	h.bypasses = !h.mayMap() && !appendsToShared && !besideMapping && !h.direct.Load()
+	h.bypasses = !h.mayMap() && !besideMapping && !h.direct.Load()
 	return h.bypasses
+}
+
+// AppendsToChangeable reports whether other mounts may append between two requests of the handle.
+func (h *Handle) AppendsToChangeable() bool {
+	return h.mayWrite() && h.appends() && h.file.isChangeable()
 }
 
 // IsUncached reports whether the handle's reads and writes bypass the page cache, for whichever reason.

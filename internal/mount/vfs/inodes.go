@@ -38,6 +38,11 @@ type inode struct {
 	first   eggs.InodeID // of the file whose versions it shows; 0: the node itself
 	pages   *pagecache.Node
 
+	// These are for lock_overwritten.go.
+	readers   int         // handles that cannot write
+	locking   int         // those of them that are asking for a lock
+	overwrite *lazyReader // what they read instead of the write-once file that they have opened; may be nil
+
 	finished    bool     // its open file began as a published write-once file with content
 	standIn     *standIn // may be nil
 	unused      bool     // its open file was first published under another id, as after a lost race
@@ -242,7 +247,11 @@ func (t *inodeTable) versionOf(node eggs.InodeID) eggs.InodeID {
 	if draft := t.standIn(node).draft; draft != nil {
 		return draft.replaced
 	}
-	return cmp.Or(t.get(node).version, nodes.Base(node))
+	n := t.get(node)
+	if n.overwrite != nil {
+		return n.overwrite.id
+	}
+	return cmp.Or(n.version, nodes.Base(node))
 }
 
 // setVersion records the version that the kernel is about to be told of. It reports whether the version is new, and the

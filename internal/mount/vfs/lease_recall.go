@@ -136,7 +136,7 @@ func (f *changeable) conflictsWith(q writelease.Request) bool {
 	case f.id == 0 || !f.lease.Is(leasing.InPlace) || f.changes.Full() || q.Mode == writelease.Replace:
 		return true
 	case q.Mode == writelease.Append:
-		return !f.changes.OnlyAppends()
+		return !f.changes.OnlyAppends() || f.linesRead
 	}
 	return f.changes.Appends() || f.changes.Next(q.Start) < q.End
 }

@@ -27,16 +27,23 @@ type lockScope struct {
 	fs      *FS
 	locked  *openName
 	threads []uint32        // that use the lock: they opened the file, have held a lock, or are locking or unlocking it
+	holders []uint32        // the same, without those that have only opened it
 	users   map[uint32]bool // the results of usesLock, by thread
 }
 
 // scopeOf returns the scope of a file's locks for a request of a process, which may be 0. The caller has the turn.
 func (t *locks) scopeOf(locked *openName, pid uint32) lockScope {
-	s := lockScope{fs: t.fs, locked: locked, users: map[uint32]bool{}}
-	s.threads = append(t.fs.inodes.openersOf(locked), locked.share.holders...)
+	s := lockScope{fs: t.fs, locked: locked, users: map[uint32]bool{}, holders: slices.Clone(locked.share.holders)}
 	if pid != 0 {
-		s.threads = append(s.threads, pid)
+		s.holders = append(s.holders, pid)
 	}
+	s.threads = append(t.fs.inodes.openersOf(locked), s.holders...)
+	return s
+}
+
+// ofHolders returns the scope in which a thread does not use the lock just because it has opened the file.
+func (s lockScope) ofHolders() lockScope {
+	s.threads, s.users = s.holders, map[uint32]bool{}
 	return s
 }
 

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -58,6 +59,9 @@ type fileLocks struct {
 	changed chan struct{} // closed at the next change of locks; nil: nobody waits
 
 	lastAsked Lock // the lock that was asked for last; only the turn guards it
+
+	// wasRead is set if a program may have read a published version since the first of the present locks.
+	wasRead atomic.Bool
 }
 
 // lockWait is a request for a lock.
@@ -164,6 +168,24 @@ func (t *locks) heldBefore(file *openName) bool {
 	return file != nil && file.hasLocks()
 }
 
+// heldOnNode is heldBefore for the locks of the handles of one node. With won, any that was won just now counts too.
+func (t *locks) heldOnNode(file *openName, node eggs.InodeID, won bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return file != nil && (won && file.won || file.anyLock(func(x fileLock) bool { return x.by.node == node }))
+}
+
+// heldThrough reports whether a handle has a lock.
+func (t *locks) heldThrough(h *Handle) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return h.name().anyLock(func(x fileLock) bool { return x.by == h })
+}
+
+func (l *fileLocks) anyLock(which func(fileLock) bool) bool {
+	return slices.ContainsFunc(l.locks[client.Flock], which) || slices.ContainsFunc(l.locks[client.Fcntl], which)
+}
+
 func (l *fileLocks) hasLocks() bool { return len(l.locks[client.Flock])+len(l.locks[client.Fcntl]) > 0 }
 
 func (t *locks) setWon(file *openName, won bool) {
@@ -184,6 +206,7 @@ func (t *locks) lock(signal <-chan struct{}, w *lockWait, waits bool) error {
 	ctx, cancel := t.fs.untilSignal(signal, signalDelay)
 	defer cancel()
 	defer t.leave(w)
+	defer t.fs.inodes.beginLock(w.by)()
 	for start := time.Now(); ; {
 		in, err := t.attempt(ctx, w, waits)
 		switch {
@@ -235,6 +258,15 @@ func (t *locks) attempt(ctx context.Context, w *lockWait, waits bool) (*obstacle
 		return t.enqueue(w, waits)
 	}
 	defer t.setWon(w.file, false)
+	isOnlyLock := !t.heldThrough(w.by)
+	if isOnlyLock {
+		w.by.outdated.Store(false)
+	}
+	if w.by.file == nil {
+		if _, err := t.fs.fileFor(w.by); err != nil { // so that the file which it has to read catches up
+			return nil, err
+		}
+	}
 	if in, err := t.acquire(ctx, w); in != nil || err != nil {
 		return in, err
 	}
@@ -244,8 +276,16 @@ func (t *locks) attempt(ctx context.Context, w *lockWait, waits bool) (*obstacle
 	if err := t.reconcileNodes(ctx, w); err != nil {
 		return nil, err
 	}
+	if isOnlyLock {
+		if err := t.followOverwrite(ctx, w); err != nil {
+			return nil, err
+		}
+	}
 	if err := t.checkShare(ctx, w.file); err != nil { // the mount may have stalled since the cluster's grant
 		return nil, err
+	}
+	if readsCache := w.by.readsCachedVersion(); readsCache || !w.file.hasLocks() {
+		w.file.wasRead.Store(readsCache)
 	}
 	t.set(w.file, w.kind, w.file.locks[w.kind].with(w.fileLock))
 	return nil, nil

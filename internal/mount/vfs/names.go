@@ -62,7 +62,8 @@ func (t *inodeTable) supersede(f *file) {
 		case x.lease.Exists() && !f.isChangeable() && !x.siblings.has(f.id): // see replacesOtherFile
 		case x.state.unpublished():
 			x.claim.FoundTaken()
-		case !x.isChangeable(): // otherwise locate finds out what has the name
+		case x.isChangeable(), f.base.ID != 0 && x.hasVersion(&f.base): // its next change finds out what has the name
+		default:
 			t.unlink(x, claim.Unlinked)
 		}
 	}

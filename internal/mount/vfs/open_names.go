@@ -46,6 +46,12 @@ func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bo
 		n.name = t.chooseName(n, at, named)
 		n.name.nodes++
 	}
+	if !h.mayWrite() {
+		n.readers++
+	}
+	if h.file == nil {
+		n.name.wasRead.Store(true)
+	}
 	if h.file != nil && h.file.hasName() { // a reader's name comes from its last lookup, and may be stale
 		t.setMissingName(n.name, at)
 	}
@@ -150,18 +156,24 @@ func (t *inodeTable) nameOf(n *openName) (at dentry, gone bool) {
 	return n.at, n.gone
 }
 
-func (t *inodeTable) removeHandle(h *Handle) {
+// removeHandle returns the node's overwrite if no handle is left, or nil. The caller closes it.
+func (t *inodeTable) removeHandle(h *Handle) (overwrite *lazyReader) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := h.inode
 	if n.handles--; n.handles > 0 {
-		return
+		return nil
+	}
+	if n.overwrite != nil {
+		overwrite, n.overwrite = n.overwrite, nil
+		n.pages.Outdated()
 	}
 	if n.name.nodes--; n.name.nodes == 0 && t.openNames[n.name.at] == n.name {
 		delete(t.openNames, n.name.at)
 	}
 	n.name = nil
 	t.prune(n)
+	return overwrite
 }
 
 // moveOpenName follows a rename. With an empty name in to, from was removed. mu is held.

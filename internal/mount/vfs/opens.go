@@ -9,10 +9,15 @@ import "eggsfs/eggs"
 type opens struct {
 	next *eggs.InodeID // receives the id of the next version; may be nil
 	last *eggs.InodeID // Handle.firstVersion of the last change; may be nil
+
+	handle *Handle // that has made the last change; may be nil
+	shared bool    // another handle has made a change too
 }
 
 // changed records a change through a handle, which may be nil.
 func (o *opens) changed(h *Handle) {
+	o.shared = o.shared || o.handle != nil && o.handle != h
+	o.handle = h
 	if h != nil && h.firstVersion != nil && *h.firstVersion != 0 {
 		o.last = h.firstVersion
 		return
@@ -32,6 +37,14 @@ func (o *opens) published(id eggs.InodeID) {
 		*o.next = id
 		o.next = nil
 	}
+	if o.handle != nil && !o.shared {
+		o.handle.ownVersion = id
+	}
+}
+
+// continues reports whether one handle has made all changes of a version, and all since.
+func (o *opens) continues(version eggs.InodeID) bool {
+	return version != 0 && o.handle != nil && !o.shared && o.handle.ownVersion == version
 }
 
 // firstOfLast returns the first version with changes of the handle that has made the last change, or 0 if that will be

@@ -4,12 +4,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/testtree"
+	"eggsfs/wire"
 )
 
 // unmarked stands for a version without fileattr.Open.
@@ -140,5 +143,41 @@ func TestVersionsNameTheirOpen(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) { runChangeable(t, test) })
+	}
+}
+
+// TestVersionsOfOneOpenCountOnce: a save that syncs often pushes no more old versions out than any other, and its own
+// earlier ones do not stay behind them.
+func TestVersionsOfOneOpenCountOnce(t *testing.T) {
+	for _, changeable := range []bool{false, true} {
+		p := memcluster.Policy(0, 3)
+		p.Files = &wire.FilesPolicy{Changeable: changeable}
+		runInCluster(t, client.Options{}, p, func(m *testFS) {
+			for _, content := range []string{"a", "bb", "ccc"} {
+				m.saveWhole("f", content)
+				time.Sleep(eggs.ThinTo)
+			}
+			h := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
+			for i := range 5 {
+				m.writeAt(h, 10*i, "0123456789")
+				m.ok(h.Fsync())
+				time.Sleep(eggs.ThinTo)
+			}
+			m.closeFile(h)
+			time.Sleep(eggs.ThinAfter)
+			m.collect()
+			m.collect()
+			versions, err := m.other.Versions(m.ctx, eggs.Root, "f")
+			m.ok(err)
+			var sizes []int64
+			for _, v := range versions {
+				if !v.Erased {
+					sizes = append(sizes, v.Attr.Size)
+				}
+			}
+			if want := []int64{2, 3, 50}; !slices.Equal(sizes, want) {
+				t.Errorf("changeable %t: the versions have the sizes %v, want %v", changeable, sizes, want)
+			}
+		})
 	}
 }

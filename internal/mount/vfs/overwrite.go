@@ -53,8 +53,8 @@ func (f *file) hasOverwrittenBase() bool {
 func (fs *FS) separateOverwritten(ctx context.Context, at dentry, a *client.Attr) error {
 	t := fs.inodes
 	isTaken := func() bool {
-		f := t.fileLocked(fs.nodes.Of(a.ID))
-		return f != nil && f.hasOverwrittenBase()
+		n := t.byNode[fs.nodes.Of(a.ID)]
+		return n != nil && (n.overwrite != nil || n.file != nil && n.file.hasOverwrittenBase())
 	}
 	t.mu.RLock()
 	taken := isTaken()

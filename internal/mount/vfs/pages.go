@@ -71,6 +71,9 @@ func (f *file) leaseForReading(ctx context.Context, by origin) error {
 // GetAttr is FS.GetAttr for a read(2) or lseek(2) that asks where the file ends. Through a descriptor for reading and
 // writing, that includes what other mounts have written.
 func (h *Handle) GetAttr(ctx context.Context) (Attr, error) {
+	if err := h.checkOutdated(); err != nil {
+		return Attr{}, err
+	}
 	f, fs := h.file, h.fs
 	if f == nil || !h.mayMap() || !f.isChangeable() || fs.writeLeases() == nil || fs.inodes.hasPlaceholder(f.node) {
 		return fs.GetAttr(ctx, h.node, true)

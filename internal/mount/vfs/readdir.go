@@ -136,7 +136,7 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 	if a.ID = fs.showVersion(e.Attr, at, 0); a.ID == 0 {
 		return Entry{}, false
 	}
-	return Entry{fs.attr(&a, left), left}, true
+	return Entry{Attr: fs.attr(&a, left), NameTimeout: left}, true
 }
 
 // lookupDir is lookup for a directory.

@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,7 +15,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
 )
 
@@ -106,17 +106,13 @@ type twoProcesses struct{ blind }
 
 func (twoProcesses) ProcessOf(thread uint32) uint32 { return thread - thread%10 }
 func (twoProcesses) SameProcess(a, b uint32) bool   { return a/10 == b/10 }
-
-// Inspect has a child with thread 13 leave the file to its parent.
-func (p twoProcesses) Inspect(c procfs.Close) procfs.CloseInfo {
-	if c.PID == 13 {
-		return procfs.CloseInfo{By: procfs.ByWriter, Held: procfs.Another}
-	}
-	return p.blind.Inspect(c)
+func (twoProcesses) MayOpenToWrite(uint32) bool     { return true }
+func (p twoProcesses) Related(thread uint32, to []uint32) bool {
+	return slices.ContainsFunc(to, func(other uint32) bool { return p.SameProcess(thread, other) })
 }
 
 // TestCloseOfSharedHandle: children share their parent's handle, and the exit of one published half of another's line.
-// No close waits for its own process, or for one that has closed the file.
+// No close waits for its own thread.
 func TestCloseOfSharedHandle(t *testing.T) {
 	for name, c := range map[string]struct {
 		writer, closer uint32
@@ -124,9 +120,7 @@ func TestCloseOfSharedHandle(t *testing.T) {
 	}{
 		"a sibling":             {writer: 10, closer: 20, waits: splitWriteTime},
 		"the writer":            {writer: 10, closer: 10},
-		"another thread":        {writer: 11, closer: 12},
-		"after the writer":      {writer: 13, closer: 20},
-		"another pid namespace": {waits: ownCallTime},
+		"another pid namespace": {waits: splitWriteTime},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runChangeable(t, func(m *testFS) {
@@ -134,9 +128,6 @@ func TestCloseOfSharedHandle(t *testing.T) {
 				m.appendLine("log", "one\n")
 				h, first := m.open("log", toAppend), strings.Repeat("a", os.Getpagesize()-len("one\n"))
 				m.ok(h.Write(Caller{PID: c.writer}, []byte(first), int64(len("one\n")), toAppend, false))
-				if c.writer == 13 {
-					m.ok(h.Flush(Caller{PID: c.writer}, 0))
-				}
 				start := time.Now()
 				m.ok(h.Flush(Caller{PID: c.closer}, 0))
 				if waited := time.Since(start); waited < c.waits || waited > c.waits+fewRequests {
@@ -160,7 +151,7 @@ func TestReleaseBesideWaitingClose(t *testing.T) {
 		requests.Go(func() { m.ok(shared.Flush(Caller{}, 0)) })
 		synctest.Wait()
 		requests.Go(idle.Release)
-		time.Sleep(ownCallTime / 2)
+		time.Sleep(splitWriteTime / 2)
 		m.published("log", "one\n")
 		m.append(shared, "b\n")
 		requests.Wait()
@@ -322,7 +313,7 @@ func TestUnlockWaitsForAppend(t *testing.T) {
 		waits    time.Duration
 	}{
 		"another program": {20, splitWriteTime},
-		"another thread":  {11, ownCallTime},
+		"another thread":  {11, splitWriteTime},
 		"the appender":    {10, 0},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -58,6 +58,7 @@ func (f *file) on(e closing.Event) (publishNow bool) {
 // apply is on, and publishes the file if the rule says so. io is held.
 func (f *file) apply(e closing.Event, by origin) error {
 	if e != closing.None && f.on(e) {
+		f.stamp(by.Caller)
 		return f.mode().commit(by)
 	}
 	return nil

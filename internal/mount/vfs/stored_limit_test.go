@@ -133,3 +133,24 @@ func TestVersionsCountWithoutSharedSpans(t *testing.T) {
 		}
 	}
 }
+
+// TestHolesCostNothing: a preallocated file is filled piece by piece. Its holes count as no old version, and its data is
+// not sent again because of them.
+func TestHolesCostNothing(t *testing.T) {
+	const piece, pieces, size = 1 << 20, 6, 64 << 20
+	runTwo(t, true, func(m, _ *testFS) {
+		for i := range pieces {
+			h := m.open("f", unix.O_WRONLY)
+			m.ok(h.Allocate(Caller{}, 0, 0, size))
+			m.writeAt(h, i*piece, string(numbered(0, piece, 1)))
+			m.closeFile(h)
+		}
+		if n := m.retainedBytes(); n != 0 {
+			t.Errorf("the old versions count %d bytes, although the current one has all their data", n)
+		}
+		m.ok(m.Unlink(Caller{}, eggs.Root, "f"))
+		if n := m.retainedBytes(); n != pieces*piece {
+			t.Errorf("the removed file counts %d bytes, want %d", n, pieces*piece)
+		}
+	})
+}

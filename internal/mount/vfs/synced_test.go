@@ -1,12 +1,14 @@
 package vfs
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/testing/fstest"
@@ -187,4 +189,72 @@ func TestSyncedFileKeepsItsNode(t *testing.T) {
 		m.writeAt(h, 4, "two")
 		m.reads(reader, "one two")
 	})
+}
+
+// TestSyncedFileOverwrittenOnItsMount: the writer's later bytes are refused, as after another mount's overwrite.
+func TestSyncedFileOverwrittenOnItsMount(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		m.putElsewhere("f", "old")
+		slow, quick := m.open("f", unix.O_WRONLY|unix.O_TRUNC), m.open("f", unix.O_WRONLY|unix.O_TRUNC)
+		m.writeAt(slow, 0, "AAAA")
+		m.ok(slow.Fsync())
+		m.writeAt(quick, 0, "BB")
+		m.closeFile(quick)
+		m.fails("write", slow.Write(Caller{}, []byte("CCCC"), 4, unix.O_WRONLY, false), eggs.Stale)
+		m.published("f", "BB")
+	})
+}
+
+// TestFileSyncedAtItsEndIsReplaced: a second saver does not truncate it in place.
+func TestFileSyncedAtItsEndIsReplaced(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		first := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
+		m.writeAt(first, 0, "first")
+		m.ok(first.Fsync())
+		second := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
+		m.closeFile(first)
+		m.published("f", "first")
+		m.writeAt(second, 0, "second")
+		m.closeFile(second)
+		m.published("f", "second")
+	})
+}
+
+// TestIdleWriterOutlastsOverwrite: a descriptor that another program of its mount has overwritten still has its name.
+func TestIdleWriterOutlastsOverwrite(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		m.putElsewhere("f", "old")
+		idle := m.open("f", unix.O_RDWR)
+		m.saveWhole("f", "first")
+		m.truncateTo(idle, 0)
+		m.writeAt(idle, 0, "second")
+		m.closeFile(idle)
+		m.published("f", "second")
+	})
+}
+
+// TestLosersFsyncIsDurable: the bytes of a replacement that has lost are in the cluster when its fsync(2) returns.
+func TestLosersFsyncIsDurable(t *testing.T) {
+	for _, changeable := range []bool{false, true} {
+		runTwo(t, changeable, func(a, b *testFS) {
+			a.putElsewhere("f", "old")
+			loser := a.open("f", unix.O_WRONLY|unix.O_TRUNC)
+			a.writeAt(loser, 0, "one ")
+			b.saveWhole("f", "winner")
+			for i, part := range []string{"two ", "more"} {
+				a.writeAt(loser, 4+4*i, part)
+				a.ok(loser.Fsync())
+				var sizes []int64
+				a.ok(a.other.Unfinished(a.ctx, eggs.Root, func(u client.UnfinishedFile) error {
+					sizes = append(sizes, u.Size)
+					return nil
+				}))
+				if want := int64(8 + 4*i); !slices.Contains(sizes, want) {
+					t.Fatalf("changeable %t: the checkpoints have %v bytes, want %d", changeable, sizes, want)
+				}
+			}
+			a.closeFile(loser)
+			a.has("f", "winner", "one two more")
+		})
+	}
 }

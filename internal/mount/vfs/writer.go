@@ -57,11 +57,11 @@ func (f *file) newWriterBeside(source eggs.InodeID) (Writer, error) {
 	s := f.info()
 	o := f.writerOptions(source)
 	o.Continues = f.writer
-	if s.HasName() {
+	switch succeedsUpload := f.body.HasOverlay() || f.writer != nil && f.writer.Size() > 0; {
+	case s.IsOrphan(), s.HasName() && succeedsUpload:
+		o.Keep = client.KeepSaved
+	case s.HasName():
 		o.Keep = client.KeepUploaded
-		if f.body.HasOverlay() || f.writer != nil && f.writer.Size() > 0 {
-			o.Keep = client.KeepSaved
-		}
 	}
 	// An indeterminate close ends the reservation, and may yet link the first version of a changeable file.
 	o.Exclusive, o.IfAbsent = f.isExclusive() && !f.isChangeable(), f.isExclusive()
