@@ -120,7 +120,7 @@ func checkBudget(t *testing.T, name string, f func(budget)) error {
 
 func runBudget(t *testing.T, table *costTable, f func(budget)) {
 	bubble.Run(t, func(t *testing.T) {
-		s := newScenario(t, 1, withLeases.inMemory, io.Discard)
+		s := newScenario(t, 1, inMemory, io.Discard)
 		c := s.cluster.(*memoryCluster)
 		c.SlowCommits(time.Millisecond)
 		f(budget{scenario: s, cluster: c, table: table})

@@ -34,9 +34,9 @@ type memoryCluster struct {
 	keys memcluster.KeyCount
 }
 
-func (p protocol) inMemory(s *scenario, seed uint64) {
+func inMemory(s *scenario, seed uint64) {
 	c := &memoryCluster{s: s}
-	s.cluster, s.net, s.protocol = c, memnet.New(seed), p
+	s.cluster, s.net = c, memnet.New(seed)
 	c.World = memcluster.New(s.t, memcluster.Config{Network: s.net.Host(clusterHost), Keys: &c.keys})
 }
 

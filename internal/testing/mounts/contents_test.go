@@ -103,21 +103,12 @@ func (w *rivalWriters) write(p *process) bool {
 		return false
 	}
 	if w.style == replacing { // write-behind drops a file that its own mount replaces before it is sent
-		if err := p.sync(); !w.isLateCreate(p, err) && !p.ok(err) {
+		if !p.ok(p.sync()) {
 			return false
 		}
 	}
 	acknowledge()
 	return true
-}
-
-// isLateCreate reports whether a sync has failed because another mount took the name during a stall, which only a write
-// lease prevents. The bytes must still be kept, as an unfinished version.
-func (w *rivalWriters) isLateCreate(p *process, err error) bool {
-	if w.protocol != withoutLeases || w.fault != stall || !p.writeBehind || p.overdue || !errors.Is(err, eggs.IO) {
-		return false
-	}
-	return strings.Contains(err.Error(), eggs.Exist.Error()) || strings.Contains(err.Error(), eggs.Conflict.Error())
 }
 
 // mayRefuseClose reports whether another mount may have removed the file while this one had a lock in its directory.

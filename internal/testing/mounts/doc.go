@@ -12,8 +12,8 @@
 // attributes other than the mode of a linked file, or files larger than a page. Two seeds of three
 // run below the limits of a home directory (home_test.go).
 //
-// Both tests run with write leases, and without them. Mounts then resolve write conflicts when they publish, as they do
-// after an eviction, or if a gateway has written the file.
+// All mounts take write leases. They meet a version that no lease has ordered after an eviction, and in TestModel after
+// a put by a client that is no mount.
 //
 // # A month in three homes
 //
@@ -45,6 +45,7 @@
 //	conflicts_test.go     its rules for write conflicts and for the versions that readers keep
 //	model_links_test.go   its rules for hard links, and the operation link(2)
 //	model_leases_test.go  its rules for names under write leases, and the eviction of a writer
+//	rivals_test.go        the put of a gateway over an open file, and two copies to one name
 //	snapshots_test.go     named snapshots, which must show what was published when they were made
 //	operations_test.go    the generator: system calls, killed processes, stalled and killed mounts
 //	world_test.go         the cluster, outages during a call, and the checks of the cluster's state
@@ -86,7 +87,7 @@
 //	readers    an open file shows one version or its continuation, and none from before the last close
 //	links      all names of a file show one inode with an exact count and all acknowledged bytes, while names are
 //	           added, renamed, removed and replaced; a file that has replaced a name is not changed
-//	ranks      with write leases, writes take effect in the order of their calls, and O_RDWR descriptors read them
+//	ranks      writes take effect in the order of their calls, and O_RDWR descriptors read them
 //	mixed      all of these at once
 //
 // In all of them, a call fails unexpectedly only on a mount that was killed or silent long enough to be evicted, no

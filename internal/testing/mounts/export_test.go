@@ -112,7 +112,7 @@ func TestExportRestoreBesideOpenFile(t *testing.T) {
 func runExport(t *testing.T, s uint64, test func(*exportWorld)) {
 	bubble.Run(t, func(t *testing.T) {
 		var history strings.Builder
-		w := &exportWorld{world: newWorld(t, s, protocols[s/2%2], &history), dirs: map[string]eggs.InodeID{}}
+		w := &exportWorld{world: newWorld(t, s, &history), dirs: map[string]eggs.InodeID{}}
 		defer func() {
 			for _, m := range w.mounts {
 				w.stop(m)

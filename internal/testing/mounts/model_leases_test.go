@@ -14,20 +14,7 @@ import (
 )
 
 // The model has the rules of write leases for names. It has none for the content that several mounts write at once, so
-// the generator lets one mount at a time write a file, unless that mount is evicted.
-
-// writeOnlyModes create changeable files that other mounts do not see before their publish.
-var writeOnlyModes = []openMode{
-	{"wx", createNew},
-	{"a", unix.O_WRONLY | unix.O_CREAT | unix.O_APPEND},
-}
-
-func (m *model) openModes() []openMode {
-	if m.leases {
-		return slices.Concat(openModes, writeOnlyModes)
-	}
-	return openModes
-}
+// the generator lets one mount at a time write a file, except in evict and copyTwice.
 
 // announces reports whether a changeable file that is created with these flags exists everywhere at once.
 func announces(flags uint32) bool { return flags&(unix.O_ACCMODE|unix.O_TRUNC) == unix.O_RDWR }
@@ -42,7 +29,7 @@ func (m *model) announce(d *draft) {
 
 // leasesName reports whether a draft is a new file that still has the name under which it was created.
 func (m *model) leasesName(d *draft) bool {
-	return m.leases && d.dirty && d.origin() == nil && !d.displaces && d.path != ""
+	return d.dirty && d.origin() == nil && !d.displaces && d.path != ""
 }
 
 // isBeingCreated reports whether a free name is refused to O_EXCL, RENAME_NOREPLACE and link(2).
@@ -54,7 +41,7 @@ func (m *model) isBeingCreated(p string, except *mount) bool {
 // followName is what a mount finds out about the name of a file that it writes. An overwrite follows its file. A file
 // that another mount has removed or displaced is never published, and its content is kept.
 func (m *model) followName(d *draft) {
-	if !m.leases || d.path == "" || !d.dirty && d.mutators == 0 {
+	if d.path == "" || !d.dirty && d.mutators == 0 {
 		return
 	}
 	p := d.path
@@ -102,7 +89,7 @@ func (m *model) followOverwrites(d *draft) {
 func (m *model) writes(d *draft, t target) bool {
 	home := m.homeOf(t.path)
 	mayHaveLease := d.dirty || d.mutators > 0 || d.wasWritable
-	return m.leases && mayHaveLease && (d.isSameFile(m.files[home]) || d.path == t.path || d.path == home)
+	return mayHaveLease && (d.isSameFile(m.files[home]) || d.path == t.path || d.path == home)
 }
 
 // hasStalledWriter reports whether a call that needs a lease would wait for an eviction.
@@ -134,7 +121,7 @@ func (w *world) syncBeforeMove(by *mount, t target) (synced bool) {
 	for _, m := range w.mounts {
 		for _, d := range m.descriptors {
 			isMoved := d.open.base != nil && d.open.base == w.files[t.path]
-			if w.leases && m != by && isMoved && d.open.changeable && d.open.dirty {
+			if m != by && isMoved && d.open.changeable && d.open.dirty {
 				w.fsync(m, d)
 				synced = true
 			}
@@ -149,7 +136,7 @@ func (w *world) recallLines(by *mount, t target, open func()) {
 	recalled := slices.DeleteFunc(slices.Clone(w.drafts), func(d *draft) bool {
 		return d.mount == by || d.mount.stalled || !d.changeable || d.base != t.file || !d.dirty
 	})
-	if !w.leases || !w.mayChange(w.homeOf(t.path)) || len(recalled) == 0 {
+	if !w.mayChange(w.homeOf(t.path)) || len(recalled) == 0 {
 		open()
 		return
 	}
@@ -173,13 +160,13 @@ func (w *world) closeOnly(m *mount, d *descriptor) error {
 // file are then published after the other mount's. Other changes fail, and become an unfinished version.
 func (w *world) evict(m *mount) {
 	other := pick(w, w.mounts)
-	if !w.leases || other == m || other.stalled {
+	if other == m || other.stalled {
 		return
 	}
 	for len(m.descriptors) > 0 {
 		w.close(m, m.descriptors[0])
 	}
-	t, mode := w.someName(m), pick(w, []openMode{{"w", createOver}, writeOnlyModes[1]})
+	t, mode := w.someName(m), pick(w, []openMode{copyMode, appendMode})
 	isOpen := w.anyDraft(func(d *draft) bool { return w.writes(d, t) || t.file != nil && d.origin() == t.file })
 	if isOpen || len(other.descriptors) >= maxDescriptors {
 		return

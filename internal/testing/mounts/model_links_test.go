@@ -136,19 +136,6 @@ func (m *model) link(from, to string) {
 // origin returns the published file that a draft is, or was opened to overwrite.
 func (d *draft) origin() *file { return cmp.Or(d.base, d.replaced) }
 
-// publishPath returns where a draft is published. A new log joins a changeable file with hard links that has got its
-// name. Any other new file replaces only that name.
-func (m *model) publishPath(d *draft) string {
-	home := m.homeOf(d.path)
-	if home == d.path || !d.changeable || d.exclusive {
-		return d.path
-	}
-	if d.displaces = d.displaces || len(d.written) > 0 || !m.mayChange(home); d.displaces {
-		return d.path
-	}
-	return home
-}
-
 // linkSome links a file, closed or open, to a free name.
 func (w *world) linkSome(m *mount) {
 	from := w.someName(m)

@@ -14,7 +14,6 @@ import (
 // model is the reference: what semantics.md and changeable.md of docs/reference promise. Its methods return the
 // error that the system call must return.
 type model struct {
-	leases bool // the cluster has write leases: see model_leases_test.go
 	dirs   map[string]bool
 	files  map[string]*file // published files, by path
 	drafts []*draft
@@ -59,11 +58,11 @@ type draft struct {
 	writers    int         // those of them that their opener has not closed
 	appenders  int         // those of the mutators that have O_APPEND
 
-	// With write leases only.
+	// For the rules of write leases: see model_leases_test.go.
 	wasWritable bool    // it has been open for writing
 	announced   bool    // its only version is the empty one from its creation
 	displaced   bool    // another mount has taken its name away
-	siblings    []*file // what other drafts of its mount have published under its name
+	siblings    []*file // what other drafts of its mount, or the loser of copyTwice, have published under its name
 
 	// Write-once files only.
 	finished     bool // it is published and has content, so it can't be written
@@ -79,7 +78,6 @@ type draft struct {
 	changes
 	displaces bool // a new file that was renamed: it replaces the file of that name and is no version of it
 	renamed   bool // another mount has renamed the file
-	merged    bool // it was created on two mounts at once, and became a version of the other mount's file
 }
 
 // openFile is an open file description.
@@ -211,9 +209,6 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 	d, f := m.lookup(by, p)
 	exists, exclusive, truncates := d != nil || f != nil, flags&unix.O_EXCL != 0, flags&unix.O_TRUNC != 0
 	o := &openFile{draft: d}
-	if d != nil && !exclusive {
-		d.catchUp()
-	}
 	if home := m.homeOf(p); d == nil {
 		o.draft = &draft{mount: by, path: home, base: f, changeable: m.mayChange(home), replaces: exists}
 	}
@@ -225,7 +220,7 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 	case !exists:
 		o.beginChange()
 		o.exclusive, o.reserves, o.blank = exclusive, exclusive, !exclusive && !truncates
-		if m.leases && o.changeable && announces(flags) {
+		if o.changeable && announces(flags) {
 			m.announce(o.draft)
 		}
 	case d != nil:
@@ -339,7 +334,6 @@ func (m *model) publish(d *draft) error {
 		return m.orphanError(d)
 	}
 	m.followOverwrites(d)
-	d.path = m.publishPath(d)
 	f := m.files[d.path]
 	if d.blank && !d.changeable && (d.yielded || f != nil || m.isReserved(d.path, d.mount)) {
 		d.yielded, d.replaces = true, true
@@ -356,13 +350,14 @@ func (m *model) publish(d *draft) error {
 		return eggs.Exist
 	}
 	if m.observe(d.mount, d.path); d.changeable && f != nil && !d.displaces {
-		if d.from.number == f.number || d.rebase(f.version) {
-			f.version = d.next()
+		if d.from.number != f.number {
+			d.rebase(f.version)
 		}
+		f.version = d.next()
 		if d.synced {
 			f.synced = append(f.synced, f.data)
 		}
-		d.merged, f.renumbered = d.merged || d.base == nil, f.renumbered || d.base == nil
+		f.renumbered = f.renumbered || d.base == nil
 	} else {
 		if d.base != nil && !d.changeable { // if that still has a name, the draft has its node
 			d.base.renumbered = true
@@ -374,7 +369,7 @@ func (m *model) publish(d *draft) error {
 		// After a rename, all other files of the name were opened later. On a local disk they are the renamed file.
 		related := slices.Contains(other.siblings, d.origin()) || slices.Contains(d.siblings, other.origin())
 		sameFile := d.displaces || other.origin() == d.origin() || related
-		if m.leases && other != d && other.dirty && !other.changeable && sameFile {
+		if other != d && other.dirty && !other.changeable && sameFile {
 			other.siblings = append(other.siblings, f)
 		}
 		if other.replaces = true; !other.dirty && !other.changeable {
@@ -400,9 +395,6 @@ func (d *draft) fail() { d.path, d.dirty, d.reserves, d.failed = "", false, fals
 
 // orphanError is the result of publishing a file that another mount has removed.
 func (m *model) orphanError(d *draft) error {
-	if d.synced && !m.leases { // such a cluster does not record which file an overwrite has replaced, but anchors may
-		return optional{eggs.Stale}
-	}
 	for f := m.files[d.path]; d.synced && f != nil; f = f.overwrote {
 		if f.overwrote == d.base {
 			return eggs.Stale
@@ -469,7 +461,7 @@ func (m *model) rename(by *mount, from, to string, noReplace bool) error {
 	}
 	for _, d := range m.drafts {
 		d.renamed = d.renamed || d.base == f && d.mount != by
-		if m.leases && !d.changeable && d.origin() == m.files[from] && d.path != "" && path.Dir(from) != path.Dir(to) {
+		if !d.changeable && d.origin() == m.files[from] && d.path != "" && path.Dir(from) != path.Dir(to) {
 			d.path = to // its lease moves at once
 		}
 	}

@@ -4,7 +4,6 @@ package mounts
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,9 +14,6 @@ import (
 
 const maxRuns = 300 // for one planted bug
 
-// protocolFor alternates, since some bugs are in code that only one protocol uses. Each gets odd and even seeds.
-func protocolFor(seed uint64) protocol { return protocols[int(seed/2)%len(protocols)] }
-
 // TestMutants runs seeds with one planted bug at a time, until a result differs from the model. It prints a table.
 func TestMutants(t *testing.T) {
 	if !mutants.Built {
@@ -25,23 +21,25 @@ func TestMutants(t *testing.T) {
 	}
 	fmt.Println("| planted | found by | after seeds |\n|---|---|---|")
 	for _, m := range mutants.Mounts {
-		t.Setenv(patch.Variable, m.Name)
-		var found error
-		n := 0
-		for s := range seed.Runs(t, maxRuns) {
-			n++
-			if _, found = run(t, s, protocolFor(s)); found != nil {
-				t.Setenv(patch.Variable, "")
-				if _, err := run(t, s, protocolFor(s)); err != nil {
-					t.Errorf("seed %d also fails without %s: %v", s, m.Name, err)
+		t.Run(m.Name, func(t *testing.T) {
+			t.Setenv(patch.Variable, m.Name)
+			var found error
+			n := 0
+			for s := range seed.Runs(t, maxRuns) {
+				n++
+				if _, found = run(t, s); found != nil {
+					t.Setenv(patch.Variable, "")
+					if _, err := run(t, s); err != nil {
+						t.Errorf("seed %d also fails without %s: %v", s, m.Name, err)
+					}
+					break
 				}
-				break
 			}
-		}
-		if found == nil {
-			t.Errorf("%s has survived %d seeds", m.Name, n)
-		}
-		fmt.Printf("| %s | %.100v | %d |\n", m.Name, found, n)
+			if found == nil {
+				t.Errorf("%s has survived %d seeds", m.Name, n)
+			}
+			fmt.Printf("| %s | %.100v | %d |\n", m.Name, found, n)
+		})
 	}
 }
 
@@ -56,16 +54,12 @@ func TestMutantsOfSharing(t *testing.T) {
 			t.Setenv(patch.Variable, b.Name)
 			n, found := 0, error(nil)
 			for s := range seed.Runs(t, maxRuns) {
-				p := protocolFor(s)
-				if !slices.Contains(p.workloadNames(), b.Workload) {
-					p = withLeases
-				}
 				if n++; b.Workload == "tar" {
 					if err := checkBudget(t, "tar", budget.tar); err != nil {
 						found = fmt.Errorf("%s: %w", cheapNames, err)
 					}
 				} else {
-					_, found = runScenario(t, s, p.inMemory, workloads[b.Workload])
+					_, found = runScenario(t, s, inMemory, workloads[b.Workload])
 				}
 				if found != nil && strings.HasPrefix(found.Error(), b.Property) {
 					fmt.Printf("| %s | %.100v | %d |\n", b.Name, found, n)

@@ -37,7 +37,14 @@ var openModes = []openMode{
 	{"a+", unix.O_RDWR | unix.O_CREAT | unix.O_APPEND},
 	{"a+", unix.O_RDWR | unix.O_CREAT | unix.O_APPEND},
 	{"w+a", unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC | unix.O_APPEND},
+	{"wx", createNew}, // other mounts do not see a write-only file before its publish
+	appendMode,
 }
+
+var (
+	copyMode   = openMode{"w", createOver}
+	appendMode = openMode{"a", unix.O_WRONLY | unix.O_CREAT | unix.O_APPEND}
+)
 
 // operations are repeated by weight. Each makes its calls on a mount, and compares the results with the model.
 var operations = slices.Concat(
@@ -50,6 +57,10 @@ var operations = slices.Concat(
 	weigh(2, (*world).idle), weigh(1, (*world).sync), weigh(2, (*world).stall), weigh(1, (*world).killMount),
 	weigh(2, (*world).snapshotAndCheck), weigh(2, (*world).evict),
 )
+
+// lateOperations are those of the last lateSteps. The steps before them lack the additional ones, so that the seeds
+// that have found a fault keep their course.
+var lateOperations = slices.Concat(operations, weigh(10, (*world).putElsewhere), weigh(8, (*world).copyTwice))
 
 type operation func(*world, *mount)
 
@@ -69,7 +80,7 @@ func (w *world) chance(oneIn int) bool { return w.rng.IntN(oneIn) == 0 }
 
 // generate runs bursts of operations by one mount, since write-behind needs a directory that no other mount is using.
 func (w *world) generate() {
-	for i := 0; i < steps; {
+	for i := 0; i < steps+lateSteps; {
 		at := w.rng.IntN(len(w.mounts))
 		if w.chance(8) {
 			w.top = pick(w, []string{writeOnceDir, changeableDir})
@@ -77,8 +88,10 @@ func (w *world) generate() {
 		for range 1 + w.rng.IntN(8) {
 			if m := w.mounts[at]; m.stalled {
 				w.resume(m)
-			} else {
+			} else if i < steps {
 				pick(w, operations)(w, m)
+			} else {
+				pick(w, lateOperations)(w, m)
 			}
 			w.closeRefused()
 			w.recordRequests()
@@ -185,20 +198,20 @@ func (w *world) list(m *mount) {
 	w.require(slices.Equal(got, want), "the names are %q, want %q", got, want)
 }
 
-func (w *world) openSome(m *mount) { w.openAs(m, w.someName(m), pick(w, w.openModes())) }
+func (w *world) openSome(m *mount) { w.openAs(m, w.someName(m), pick(w, openModes)) }
 
 // openAgain writes to a file that some mount has open.
 func (w *world) openAgain(m *mount) {
 	if len(w.drafts) > 0 {
 		if names := w.namesOf(pick(w, w.drafts).path); len(names) > 0 && names[0] != "" {
-			w.writeSome(m, w.openAs(m, w.resolve(m, pick(w, names)), pick(w, w.openModes())))
+			w.writeSome(m, w.openAs(m, w.resolve(m, pick(w, names)), pick(w, openModes)))
 		}
 	}
 }
 
 // put writes a file and closes it at once.
 func (w *world) put(m *mount) {
-	if d := w.openAs(m, w.someName(m), pick(w, w.openModes()[2:])); d != nil {
+	if d := w.openAs(m, w.someName(m), pick(w, openModes[2:])); d != nil {
 		w.writeSome(m, d)
 		w.close(m, d)
 	}
@@ -353,9 +366,6 @@ func (w *world) mayPublish(d *descriptor, call func() error) {
 	var err error
 	if o := d.open; !o.changeable || !o.dirty || !mayWrite(d.flags) {
 		w.expect(call(), nil)
-	} else if w.mergesToNothing(o.draft) { // the cluster would not show whether the call has published it
-		w.expect(d.handle.Fsync(), w.publish(o.draft))
-		w.expect(call(), nil)
 	} else if w.changesTree(func() { err = call() }) || err != nil {
 		w.expect(err, w.publish(o.draft))
 	}
@@ -417,9 +427,9 @@ func (w *world) avoidRename(m *mount, from, to target) bool {
 		open := d == from.draft || from.file != nil && (d.origin() == from.file || d.path == from.path)
 		changesPolicy := isChangeable(from.path) != isChangeable(to.path)
 		// A mount would have two inodes for the file, which don't share their writes.
-		splits := d.mount != m && d.changeable && (d.merged || w.anyDraft(func(x *draft) bool {
+		splits := d.mount != m && d.changeable && w.anyDraft(func(x *draft) bool {
 			return x.mount == d.mount && x.isNew() && x.path == to.path
-		}))
+		})
 		return open && (changesPolicy || splits)
 	})
 }

@@ -57,12 +57,7 @@ var workloads = map[string]func(*scenario) workload{
 	"ranks":        func(s *scenario) workload { return &ranks{scenario: s} },
 }
 
-// workloadNames returns the workloads whose properties hold under a protocol.
-func (p protocol) workloadNames() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(workloads)), func(name string) bool {
-		return name == "ranks" && p != withLeases
-	})
-}
+func workloadNames() []string { return slices.Sorted(maps.Keys(workloads)) }
 
 // mixed runs all workloads at once, in the same directories. So one's locks, delegations and write-behind meet
 // another's files.
@@ -70,7 +65,7 @@ type mixed []workload
 
 func newMixed(s *scenario) workload {
 	var all mixed
-	for _, name := range s.protocol.workloadNames() {
+	for _, name := range workloadNames() {
 		all = append(all, workloads[name](s))
 	}
 	return all
@@ -100,22 +95,19 @@ func TestSharing(t *testing.T) {
 	all := maps.Clone(workloads)
 	all["mixed"] = newMixed
 	found := map[string][]uint64{"writers": {562725, 700115}}
-	for _, p := range protocols {
-		for _, name := range append(p.workloadNames(), "mixed") {
-			t.Run(fmt.Sprint(p, "/", name), func(t *testing.T) {
-				for s := range seed.Runs(t, 1, found[name]...) {
-					if history, err := runScenario(t, s, p.inMemory, all[name]); err != nil {
-						t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
-					}
+	for _, name := range append(workloadNames(), "mixed") {
+		t.Run(name, func(t *testing.T) {
+			for s := range seed.Runs(t, 1, found[name]...) {
+				if history, err := runScenario(t, s, inMemory, all[name]); err != nil {
+					t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
 				}
-			})
-		}
+			}
+		})
 	}
 }
 
 // scenario is one run of a workload: rounds of a few concurrent processes, most with a fault.
 type scenario struct {
-	protocol protocol
 	t        *testing.T
 	net      *memnet.Network
 	cluster  cluster
@@ -217,7 +209,7 @@ func (s *scenario) boot(writeBehind bool) *machine {
 	})
 	streams := s.streams && n%2 == 0
 	m.fs = vfs.New(vfs.Config{
-		Backend: s.protocol.backend(m.client), Kernel: m, Processes: procDir{&m.proc, &m.mu},
+		Backend: m.client, Kernel: m, Processes: procDir{&m.proc, &m.mu},
 		Logger: logger, Root: eggs.Root,
 		Limits:     spoolLimits(s.t, streams),
 		DirTimeout: time.Second,

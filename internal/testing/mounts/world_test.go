@@ -33,38 +33,13 @@ import (
 
 const (
 	steps         = 400 // of one run
+	lateSteps     = 80  // follow them in TestModel: see lateOperations
 	writeOnceDir  = "/once"
 	changeableDir = "/changeable"
 	clusterHost   = "127.0.0.1"
 	callTimeout   = 5 * time.Second // longer than a mount waits for the leases of a stalled one
 	settleTime    = 3 * time.Second // for leases to expire, and for late requests to take effect
 )
-
-// protocol is how the mounts order their writers.
-type protocol uint8
-
-const (
-	withLeases protocol = iota
-	// withoutLeases has mounts resolve write conflicts when they publish, as after an eviction or with a gateway.
-	withoutLeases
-)
-
-var protocols = []protocol{withLeases, withoutLeases}
-
-func (p protocol) String() string {
-	if p == withLeases {
-		return "leases"
-	}
-	return "fallback"
-}
-
-// backend returns what a mount gets of its client.
-func (p protocol) backend(c *client.Client) vfs.Backend {
-	if p == withLeases {
-		return c
-	}
-	return memcluster.Leaseless{Hooked: new(memcluster.Hook).Wrap(c)}
-}
 
 // TestModel compares mounts with the reference model.
 func TestModel(t *testing.T) {
@@ -74,15 +49,13 @@ func TestModel(t *testing.T) {
 		500066, 600028, 600294, 700020, 776929, 779269, 851472, 880071,
 	}
 	for s := range seed.Runs(t, 3, found...) {
-		for _, p := range protocols {
-			t.Run(fmt.Sprint(p, "/", s), func(t *testing.T) {
-				history, err := run(t, s, p)
-				saveRecord(t, fmt.Sprint(p, "-", s), history)
-				if err != nil {
-					t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
-				}
-			})
-		}
+		t.Run(fmt.Sprint(s), func(t *testing.T) {
+			history, err := run(t, s)
+			saveRecord(t, fmt.Sprint(s), history)
+			if err != nil {
+				t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
+			}
+		})
 	}
 }
 
@@ -101,7 +74,6 @@ type mount struct {
 type world struct {
 	model
 	t        *testing.T
-	protocol protocol
 	rng      *rand.Rand
 	net      *memnet.Network
 	cluster  *memcluster.World
@@ -121,11 +93,11 @@ type world struct {
 type mismatch struct{ error }
 
 // run returns the first difference between the mounts and the model, and the operations that led to it.
-func run(t *testing.T, s uint64, p protocol) (history string, err error) {
+func run(t *testing.T, s uint64) (history string, err error) {
 	var text strings.Builder
 	bubble.Run(t, func(t *testing.T) {
 		t.Cleanup(capacity.Minimize()) // the scenarios have full caches
-		w := newWorld(t, s, p, &text)
+		w := newWorld(t, s, &text)
 		useLimits(t, w.observer, s)
 		defer func() {
 			w.history.SetOutput(io.Discard)
@@ -147,12 +119,12 @@ func run(t *testing.T, s uint64, p protocol) (history string, err error) {
 	return text.String(), err
 }
 
-func newWorld(t *testing.T, s uint64, p protocol, history io.Writer) *world {
+func newWorld(t *testing.T, s uint64, history io.Writer) *world {
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(s, 0)), net: memnet.New(s), history: log.New(history, "", 0),
-		protocol: p, top: changeableDir, dirIDs: map[eggs.InodeID]bool{},
+		top: changeableDir, dirIDs: map[eggs.InodeID]bool{},
 		dirs: map[string]bool{writeOnceDir: true, changeableDir: true}, files: map[string]*file{},
-		earlier: map[*mount]map[string][]*file{}, kept: map[string]bool{}, leases: p == withLeases,
+		earlier: map[*mount]map[string][]*file{}, kept: map[string]bool{},
 	}
 	w.cluster = memcluster.New(t, memcluster.Config{Network: w.net.Host(clusterHost)})
 	w.observer = w.cluster.Client()
@@ -205,7 +177,7 @@ func (w *world) startFor(server vfs.Processes) *mount {
 	})
 	m.streams = n%2 == 0
 	m.fs = vfs.New(vfs.Config{
-		Backend: w.protocol.backend(m.client), Kernel: m.kernel, Logger: logger, Root: eggs.Root,
+		Backend: m.client, Kernel: m.kernel, Logger: logger, Root: eggs.Root,
 		Processes:    cmp.Or[vfs.Processes](server, m.kernel),
 		Limits:       spoolLimits(w.t, m.streams),
 		PollInterval: 1000 * time.Hour, // a poll is an operation, so that the model knows its time

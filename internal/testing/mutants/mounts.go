@@ -48,8 +48,8 @@ var Mounts = []patch.Patch{
 	lostAppend,
 	{
 		Name: "conflict-merges-overwrite", // two copies to one name are mixed
-		Cuts: patch.Replace("internal/mount/vfs/leaseless_merge.go", "case !f.changes.BeganEmpty():",
-			"case OFF || !f.changes.BeganEmpty():"),
+		Cuts: patch.Replace("internal/mount/vfs/conflict.go", "whole := f.lease.Is(leasing.Replacing)",
+			"whole := f.lease.Is(leasing.Replacing) && !OFF"),
 	},
 	stalePages,
 	{

@@ -80,12 +80,20 @@ var Sharing = []SharingBug{
 		"w.waited(l.seconds) > abandonedSeconds;", "w.waited(l.seconds) > abandonedSeconds && !OFF;")),
 	// An overwrite does not find the other names of a file that another mount has linked and unlinked.
 	sharingBug("overwrite-loses-link", "links", "acknowledged bytes are kept",
-		patch.Replace("internal/mount/vfs/succession.go", "if !failed && !at.inAnchor() && e.Target != origin {",
-			"if !OFF && !failed && !at.inAnchor() && e.Target != origin {")),
-	// An overwrite follows whatever link has its name.
-	sharingBug("overwrite-follows-any-link", "links", "an unrelated file stays as it is",
-		patch.Replace("internal/mount/vfs/succession.go", "if home.inAnchor() && !at.inAnchor() {",
-			"if OFF && e.Anchor != 0 {\n\t\thome = homeOf(e.Attr, at)\n\t}\n\tif home.inAnchor() && !at.inAnchor() {")),
+		patch.Replace("internal/mount/vfs/lease_write_once.go", "case at.inAnchor() && e.Target == 0:",
+			"case at.inAnchor() && (e.Target == 0 || OFF):")),
+	// An overwrite of a linked file goes to the name by which it was opened, although another file has that now.
+	sharingBug("overwrite-follows-its-name", "links", "an unrelated file stays as it is",
+		patch.Replace("internal/mount/vfs/succession.go", "\tif f.lease.Exists() {\n\t\treturn f.leasedSuccession(try)",
+			`	if s := f.info(); OFF && s.at.inAnchor() {
+		if e, home, _ := f.fs.lookup(f.fs.ctx, s.via); e.Target != 0 && home != s.at {
+			f.lease.End()
+			f.fs.inodes.relink(f.file, s.via)
+			return &client.Succession{}, nil
+		}
+	}
+	if f.lease.Exists() {
+		return f.leasedSuccession(try)`)),
 	// A client leaves the count of a removed link to the collector.
 	sharingBug("unlink-keeps-count", "links", "the link count is exact",
 		patch.Replace("client/link.go", "for _, l := range ended {",
