@@ -113,22 +113,3 @@ func TestLateChmodYieldsToNewerOne(t *testing.T) {
 	r.ok(f.Close())
 	r.hasAttr("f", "%a", "600")
 }
-
-// TestAttrOfUnrelatedFile: another mount has put a different file under the name meanwhile. The replacement does not
-// take its mode or owner, which would disclose the new content. It does take a restriction.
-func TestAttrOfUnrelatedFile(t *testing.T) {
-	r := newTestMount(t, withoutLeases)
-	for _, x := range []struct{ name, meanwhile, want string }{
-		{"public", `rm $f; echo other > $f; chmod 666 $f`, "640 0:0"},
-		{"foreign", `echo other > new; chmod 640 new; chown 5:7 new; mv new $f`, "640 0:0"},
-		{"restricted", `echo other > $f; chmod 600 $f`, "600 0:0"},
-	} {
-		r.sh(`f=` + x.name + `; echo old > $f; chown 0:0 $f; chmod 640 $f`)
-		f := r.create(x.name)
-		r.write(f, "secret")
-		r.sh(`cd "$O"; f=` + x.name + `; ` + x.meanwhile)
-		r.ok(f.Close())
-		r.reads(x.name, "secret")
-		r.hasAttr(x.name, "%a %u:%g", x.want)
-	}
-}

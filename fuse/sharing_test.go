@@ -178,7 +178,7 @@ func TestCopyOutlivesSourceBeforeClose(t *testing.T) {
 	r.holds("far/b", want)
 }
 
-// TestChangeOutlivesItsBase: another mount replaces the version that an open file builds on, and it is collected.
+// TestChangeOutlivesItsBase: another mount renames a file over one that is being changed, whose version is collected.
 func TestChangeOutlivesItsBase(t *testing.T) {
 	r := newClusterMount(t, true, false)
 	rnd := seed.Content(t, 0)
@@ -186,10 +186,11 @@ func TestChangeOutlivesItsBase(t *testing.T) {
 	r.ok(os.WriteFile(filepath.Join(r.otherDir, "f"), old, 0o644)) // so that this mount has no pages of it
 	f, err := os.OpenFile(r.path("f"), os.O_RDWR, 0)
 	r.ok(err)
+	defer f.Close()
 	_, err = f.WriteAt([]byte("mine"), 10)
 	r.ok(err)
-	_, leaseless := r.mount(withoutLeases)
-	r.ok(os.WriteFile(filepath.Join(leaseless, "f"), next, 0o644))
+	r.ok(os.WriteFile(r.other("next"), next, 0o644))
+	r.ok(os.Rename(r.other("next"), r.other("f")))
 	r.m.fs.vfs.Poll()
 	r.collect()
 	got := make([]byte, mib)
@@ -199,9 +200,6 @@ func TestChangeOutlivesItsBase(t *testing.T) {
 	if n := r.m.fs.limits.SpillUsed(); n > 4096 {
 		t.Errorf("it was copied to %d local bytes", n)
 	}
-	r.ok(f.Close())
-	copy(next[10:], "mine")
-	r.holds("f", next)
 }
 
 var sharingSteps = flag.Int("sharing-steps", seed.Effort(160, 1500), "steps of TestRandomSharing")

@@ -191,9 +191,6 @@ func (r *testMount) newClient() *memcluster.Hooked {
 // hooked returns the client of a Config that testMount.mount has made, for a test that overrides some of its methods.
 func hooked(c *Config) *memcluster.Hooked { return c.Client.(*memcluster.Hooked) }
 
-// withoutLeases makes a mount take no write leases: see memcluster.Leaseless.
-func withoutLeases(c *Config) { c.Client = memcluster.Leaseless{Hooked: hooked(c)} }
-
 // refusesMapping checks that a finished file cannot be changed through a mapping of its descriptor.
 func (r *testMount) refusesMapping(f *os.File) {
 	r.Helper()

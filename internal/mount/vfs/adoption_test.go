@@ -17,8 +17,9 @@ type inGroup struct{ blind }
 
 func (inGroup) Groups(_, _ uint32) ([]uint32, bool) { return []uint32{9}, true }
 
-// TestNewFileMeetsAnotherUsers: user 2 holds a new file open, while user 1 publishes one of that name on another mount.
-// User 2 could then read and change a private file, or replace it in spite of the sticky bit.
+// TestNewFileMeetsAnotherUsers: user 2 holds a new file open, while user 1 puts one of that name through a gateway.
+// User 2 could then read and change a private file, or replace it in spite of the sticky bit. The put would displace a
+// file with a lease, so the changeable file's mount is evicted, and the write-once file gets its name by a rename.
 func TestNewFileMeetsAnotherUsers(t *testing.T) {
 	for _, c := range []struct {
 		changeable         bool
@@ -37,20 +38,12 @@ func TestNewFileMeetsAnotherUsers(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				p := &wire.Policies{Files: &wire.FilesPolicy{Changeable: c.changeable}}
 				runOnNodes(t, memcluster.Config{Nodes: 1, Disks: 1}, client.Options{WriteBehind: behind}, p, func(m *testFS) {
-					m.withoutLeases()
 					m.procs = inGroup{}
 					_, err := m.other.SetAttr(m.ctx, eggs.Root, client.SetAttr{Mode: &c.dirMode})
 					m.ok(err)
 					user := Caller{PID: 1, UID: 2, GID: 2}
-					_, h, err := m.Create(m.ctx, user, eggs.Root, "f", unix.O_RDWR|unix.O_APPEND, 0o666)
-					m.ok(err)
-					w, err := m.other.Create(m.ctx, eggs.Root, "f", client.CreateOptions{Mode: c.mode, UID: 1, GID: c.gid})
-					m.ok(err)
-					_, err = w.Write([]byte("theirs"))
-					m.ok(err)
-					_, err = w.Close(m.ctx)
-					m.ok(err)
-					m.ok(h.Write(user, []byte("mine"), 0, unix.O_APPEND, false))
+					h := m.createUnleased(user, toAppend, !c.changeable)
+					m.putWith("f", "theirs", client.CreateOptions{Mode: c.mode, UID: 1, GID: c.gid})
 					err = h.Flush(user, 0)
 					h.Release()
 					if c.want == "theirs" {
@@ -66,15 +59,29 @@ func TestNewFileMeetsAnotherUsers(t *testing.T) {
 	}
 }
 
-// putAs publishes a private file of a user from another machine.
+// createUnleased creates a file with the content "mine", whose name "f" no lease protects. Either the file is renamed
+// there, or the mount is evicted.
+func (m *testFS) createUnleased(user Caller, flags uint32, renames bool) *Handle {
+	m.t.Helper()
+	name := "f"
+	if renames {
+		name = "tmp"
+	}
+	_, h, err := m.Create(m.ctx, user, eggs.Root, name, flags, 0o644)
+	m.ok(err)
+	m.ok(h.Write(user, []byte("mine"), 0, flags, false))
+	if renames {
+		m.ok(m.Rename(m.ctx, user, eggs.Root, name, eggs.Root, "f", 0))
+	} else {
+		m.evictAndTell()
+	}
+	return h
+}
+
+// putAs is putElsewhere for a private file of a user.
 func (m *testFS) putAs(uid uint32, name, content string) {
 	m.t.Helper()
-	w, err := m.other.Create(m.ctx, eggs.Root, name, client.CreateOptions{Mode: 0o600, UID: uid, GID: uid})
-	m.ok(err)
-	_, err = w.Write([]byte(content))
-	m.ok(err)
-	_, err = w.Close(m.ctx)
-	m.ok(err)
+	m.putWith(name, content, client.CreateOptions{Mode: 0o600, UID: uid, GID: uid})
 }
 
 // TestStickyBitWithLinksAndRenames: a new file that takes its name from another one, instead of merging with it, obeys
@@ -85,16 +92,10 @@ func TestStickyBitWithLinksAndRenames(t *testing.T) {
 			for _, how := range []string{"link", "rename"} {
 				t.Run(fmt.Sprint(changeable, "/", owner, "/", how), func(t *testing.T) {
 					runInCluster(t, client.Options{}, filesTag(changeable), func(m *testFS) {
-						m.withoutLeases()
 						_, err := m.other.SetAttr(m.ctx, eggs.Root, client.SetAttr{Mode: new(uint32(0o1777))})
 						m.ok(err)
-						user, name := Caller{PID: 1, UID: 2, GID: 2}, map[string]string{"link": "f", "rename": "tmp"}[how]
-						_, h, err := m.Create(m.ctx, user, eggs.Root, name, unix.O_WRONLY, 0o644)
-						m.ok(err)
-						m.ok(h.Write(user, []byte("mine"), 0, 0, false))
-						if how == "rename" {
-							m.ok(m.Rename(m.ctx, user, eggs.Root, "tmp", eggs.Root, "f", 0))
-						}
+						user := Caller{PID: 1, UID: 2, GID: 2}
+						h := m.createUnleased(user, unix.O_WRONLY, how == "rename" || !changeable)
 						m.putAs(owner, "f", "theirs")
 						if how == "link" {
 							_, err = m.other.Link(m.ctx, eggs.Root, "f", eggs.Root, "g")
@@ -118,15 +119,16 @@ func TestStickyBitWithLinksAndRenames(t *testing.T) {
 	}
 }
 
-// TestAdoptionChecksAllUsers: another user has the new file open too, and must not come to read a private one.
+// TestAdoptionChecksAllUsers: another user has an evicted mount's new file open too, and must not come to read a
+// private one.
 func TestAdoptionChecksAllUsers(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
-		m.withoutLeases()
 		creator := Caller{PID: 1, UID: 1, GID: 1}
-		e, h, err := m.Create(m.ctx, creator, eggs.Root, "f", unix.O_RDWR, 0o644)
+		e, h, err := m.Create(m.ctx, creator, eggs.Root, "f", unix.O_WRONLY, 0o644)
 		m.ok(err)
 		guest, err := m.Open(m.ctx, Caller{PID: 2, UID: 3, GID: 3}, e.ID, unix.O_RDONLY)
 		m.ok(err)
+		m.evictAndTell()
 		m.putAs(1, "f", "private")
 		m.fails("fsync", h.Fsync(), eggs.Permission)
 		guest.Release()

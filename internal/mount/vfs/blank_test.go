@@ -10,14 +10,12 @@ import (
 	"eggsfs/wire"
 )
 
-// TestBlankFileReplacesNothing: open(O_CREAT) and close, while another mount publishes the name, leave that file. It
-// was replaced by an empty one. A write after that close is not lost.
+// TestBlankFileReplacesNothing: open(O_CREAT) and close, while another client puts the name, leave that file. It was
+// replaced by an empty one. A write after that close is kept as an unfinished version.
 func TestBlankFileReplacesNothing(t *testing.T) {
 	for _, writeBehind := range []bool{false, true} {
 		runInCluster(t, client.Options{WriteBehind: writeBehind}, &wire.Policies{}, func(m *testFS) {
-			m.withoutLeases()
 			h := m.open("f", unix.O_WRONLY)
-			defer h.Release()
 			m.putElsewhere("f", "theirs")
 			m.ok(h.Flush(Caller{}, 0))
 			m.has("f", "theirs")
@@ -25,8 +23,8 @@ func TestBlankFileReplacesNothing(t *testing.T) {
 				m.t.Errorf("this mount finds %d bytes, %v; want the other file", e.Size, err)
 			}
 			m.append(h, "ours")
-			m.ok(h.Flush(Caller{}, 0))
-			m.has("f", "ours")
+			m.closeFile(h)
+			m.has("f", "theirs", "ours")
 		})
 	}
 }
@@ -44,10 +42,10 @@ func TestBlankFileSparesReservation(t *testing.T) {
 	})
 }
 
-// TestEmptiedFileReplaces: an empty file does replace another one after O_TRUNC, a truncation or a rename.
-func TestEmptiedFileReplaces(t *testing.T) {
+// TestEmptyFileBesidePut: a put displaces an open file that was emptied, like any other. An empty file that was renamed
+// replaces whatever has its name at the close.
+func TestEmptyFileBesidePut(t *testing.T) {
 	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
-		m.withoutLeases()
 		open := map[string]*Handle{
 			"O_TRUNC": m.open("O_TRUNC", unix.O_WRONLY|unix.O_TRUNC), "truncated": m.open("truncated", unix.O_WRONLY),
 			"renamed": m.open("temporary", unix.O_WRONLY),
@@ -58,7 +56,9 @@ func TestEmptiedFileReplaces(t *testing.T) {
 			m.putElsewhere(name, "theirs")
 			m.ok(h.Flush(Caller{}, 0))
 			h.Release()
-			m.has(name, "")
 		}
+		m.has("O_TRUNC", "theirs")
+		m.has("truncated", "theirs")
+		m.has("renamed", "")
 	})
 }

@@ -86,7 +86,13 @@ func (m *testFS) fails(call string, err error, want eggs.Kind) {
 // putElsewhere publishes a file from another machine.
 func (m *testFS) putElsewhere(name, content string) {
 	m.t.Helper()
-	w, err := m.other.Create(m.ctx, eggs.Root, name, client.CreateOptions{Mode: 0o644})
+	m.putWith(name, content, client.CreateOptions{Mode: 0o644})
+}
+
+// putWith is putElsewhere with a mode, an owner or a condition.
+func (m *testFS) putWith(name, content string, o client.CreateOptions) {
+	m.t.Helper()
+	w, err := m.other.Create(m.ctx, eggs.Root, name, o)
 	m.ok(err)
 	_, err = io.WriteString(w, content)
 	m.ok(err)
@@ -119,11 +125,9 @@ func (m *testFS) has(name, current string, unfinished ...string) {
 	}
 }
 
-// withoutLeases makes a mount take no write leases: see memcluster.Leaseless.
-func (m *testFS) withoutLeases() *testFS {
-	if m.backend == nil {
-		m.backend = new(memcluster.Hook).Wrap(m.client.(*client.Client))
-	}
-	m.setBackend(memcluster.Leaseless{Hooked: m.backend})
-	return m
+// evictAndTell evicts the mount, and waits until a heartbeat has told it. It takes new leases at its next access.
+func (m *testFS) evictAndTell() {
+	m.t.Helper()
+	m.evictMount()
+	time.Sleep(2 * wire.HeartbeatInterval)
 }

@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"context"
-	"io"
 	"strings"
 	"testing"
 
@@ -55,26 +54,23 @@ func (w *raceAtClose) Close(ctx context.Context) (eggs.InodeID, error) {
 
 // TestRefusedStream: a stream whose link the shard refuses is still there, to replace the other version or be merged.
 func TestRefusedStream(t *testing.T) {
-	runMounts(t, true, func(a, b *lockMount) {
-		a.withoutLeases()
-		content := strings.Repeat("b", 2<<20)
-		for name, c := range map[string]struct {
-			off  int
-			want string
-		}{"replaces": {0, content}, "merged": {1, "a" + content}} {
-			h := b.open(name, unix.O_WRONLY)
-			h.file.writer = &raceAtClose{h.file.writer, func() { a.put(name, "a") }}
-			b.writeAt(h, c.off, content)
-			b.close(h)
-			e, err := a.api.Lookup(a.ctx, eggs.Root, name)
-			a.ok(err)
-			r := a.openReader(e.Target, 0)
-			got, err := io.ReadAll(io.NewSectionReader(r, 0, e.Attr.Size))
-			if r.Close(); err != nil || string(got) != c.want {
-				t.Errorf("%s has %d bytes %.5q, %v; want %d bytes %.5q", name, len(got), got, err, len(c.want), c.want)
-			}
-		}
-	})
+	content := strings.Repeat("b", 2<<20)
+	for name, c := range map[string]struct {
+		flags uint32
+		off   int
+		want  string
+	}{"replaces": {toCopy, 0, content}, "merged": {unix.O_RDWR, 1, "a" + content}} {
+		t.Run(name, func(t *testing.T) {
+			runTwo(t, true, func(a, b *testFS) {
+				theirs, mine := a.open("f", c.flags), b.open("f", c.flags)
+				a.writeAt(theirs, 0, "a")
+				b.writeAt(mine, c.off, content)
+				b.once("Close", theirs.Fsync)
+				b.closeFile(mine)
+				b.published("f", c.want)
+			})
+		})
+	}
 }
 
 // TestLockedRangesOfTouchedFile: ranks lock their parts of a new file. One of them has created it without a lock, which

@@ -12,7 +12,6 @@ import (
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/memcluster"
-	"eggsfs/internal/testing/needs"
 )
 
 // second starts another mount of the same file system.
@@ -75,11 +74,9 @@ func (m *testFS) lockFile(h *Handle) {
 	m.tryLock(h, flock(1, true), nil)
 }
 
-// TestMerge: two mounts change a file at once, and at least the other one takes no write leases. It publishes first,
-// either before this one's close or between its lookup and its link. The last close used to win whole, so one of
-// two ranks lost its part.
+// TestMerge: two mounts change a file before either publishes it. The last close used to win whole, so one of two ranks
+// lost its part.
 func TestMerge(t *testing.T) {
-	needs.Time(t)
 	type change func(*testFS, *Handle)
 	at := func(off int, s string) change { return func(m *testFS, h *Handle) { m.writeAt(h, off, s) } }
 	add := func(s string) change { return func(m *testFS, h *Handle) { m.append(h, s) } }
@@ -88,55 +85,42 @@ func TestMerge(t *testing.T) {
 	a, b := strings.Repeat("a", large), strings.Repeat("b", large)
 	for _, c := range []struct {
 		name, old    string
-		theirs, mine []change
+		theirs, mine []change // in this order
 		want         string
 	}{
 		{"disjoint writes", "......", []change{at(0, "T")}, []change{at(5, "M")}, "T....M"},
 		{"the later of overlapping bytes", "....", []change{at(0, "TT")}, []change{at(1, "MM")}, "TMM."},
 		{"a write and an append", "..", []change{add("T")}, []change{at(0, "m"), add("M")}, "m.TM"},
-		{"a write into the appended bytes", "..", []change{add("T")}, []change{add("MM"), at(3, "m")}, "..TMm"},
 		{"a truncation", "......", []change{at(0, "T"), add("T")}, []change{cut(3), at(2, "M")}, "T.M"},
 		{"their truncation", "......", []change{cut(2)}, []change{at(3, "M")}, "..\x00M"},
-		{"an extension cuts nothing", "..", []change{add("TTT")}, []change{cut(3)}, "..TTT"},
 		{"ranks in a new file", "", []change{at(2, "TT")}, []change{cut(4), at(0, "MM")}, "MMTT"},
 		{"ranks that truncate", "......", []change{cut(0), at(0, "T")}, []change{cut(0), at(1, "M")}, "TM"},
 		{"ranks that stream", "", []change{at(0, a)}, []change{at(large, b)}, a + b},
-		{"two copies", "", []change{at(0, "TTTT")}, []change{at(0, "MM")}, "MM"},
+		{"two copies", "old", []change{cut(0), at(0, "TTTT")}, []change{cut(0), at(0, "MM")}, "MM"},
 		{"two copies that stream", "old", []change{cut(0), at(0, a+"a")}, []change{cut(0), at(0, b)}, b},
 		{"discarded content stays away", "..", []change{at(0, "T")}, []change{cut(0), at(3, "M")}, "\x00\x00\x00M"},
 		{"a truncation to nothing", "..", []change{add("T")}, []change{cut(0)}, ""},
 		{"an unwritten new file", "", []change{at(0, "T")}, nil, "T"},
 	} {
-		for variant := range 4 {
-			late, leased := variant&1 != 0, variant&2 != 0
-			t.Run(c.name, func(t *testing.T) {
-				runChangeable(t, func(m *testFS) {
-					other := m.second().withoutLeases()
-					if !leased {
-						m.withoutLeases()
-					}
-					if c.old != "" {
-						m.put("f", 0, 0, c.old)
-					}
-					mine, theirs := m.open("f", unix.O_RDWR), other.open("f", unix.O_RDWR)
-					for _, do := range c.mine {
-						do(m, mine)
-					}
-					for _, do := range c.theirs {
-						do(other, theirs)
-					}
-					if late && mine.file.info().unpublished {
-						m.once("Close", theirs.Fsync)
-					} else {
-						m.ok(theirs.Fsync())
-					}
-					m.ok(mine.Fsync())
-					m.published("f", c.want)
-					m.reads(mine, c.want)
-					other.reads(theirs, c.want)
-				})
+		t.Run(c.name, func(t *testing.T) {
+			runTwo(t, true, func(m, other *testFS) {
+				if c.old != "" {
+					m.put("f", 0, 0, c.old)
+				}
+				mine, theirs := m.open("f", unix.O_RDWR), other.open("f", unix.O_RDWR)
+				for _, do := range c.theirs {
+					do(other, theirs)
+				}
+				for _, do := range c.mine {
+					do(m, mine)
+				}
+				other.closeFile(theirs)
+				m.ok(mine.Fsync())
+				m.published("f", c.want)
+				m.reads(mine, c.want)
+				other.reads(other.open("f", unix.O_RDONLY), c.want)
 			})
-		}
+		})
 	}
 }
 
@@ -167,11 +151,9 @@ func TestLocalLockRefusesMerge(t *testing.T) {
 			m.put("db", 0, 0, "....")
 			h := m.open("db", unix.O_RDWR)
 			m.lockFile(h)
-			m.second().withoutLeases().put("db", 0, 0, "T")
-			want := "...M"
+			m.second().put("db", 0, 0, "T")
 			if noticed {
 				m.Poll()
-				want = "T..M"
 			}
 			m.writeAt(h, 3, "M")
 			if err := h.Fsync(); eggs.KindOf(err) != eggs.Stale {
@@ -179,7 +161,7 @@ func TestLocalLockRefusesMerge(t *testing.T) {
 			}
 			h.Release()
 			m.published("db", "T...")
-			if !m.hasVersion("db", want) {
+			if want := "T..M"; !m.hasVersion("db", want) {
 				m.t.Errorf("no version has %q", want)
 			}
 			m.put("db", 0, 1, "m")

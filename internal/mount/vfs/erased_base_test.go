@@ -35,16 +35,12 @@ const (
 	theirsAt = 200_000 // mount b writes here, and mount a before
 )
 
-func runErasedBase(t *testing.T, eraser string, leases bool, flags uint32, test func(*erasedBase)) {
+func runErasedBase(t *testing.T, eraser string, flags uint32, test func(*erasedBase)) {
 	p := memcluster.Policy(30*24*time.Hour, 0)
 	p.Files = &wire.FilesPolicy{Changeable: true}
 	baseErasers[eraser](p)
 	runOnNodes(t, memcluster.Config{Nodes: 1, Disks: 6}, client.Options{}, p, func(a *testFS) {
 		f := &erasedBase{testFS: a, b: a.second(), want: strings.Repeat("o", baseSize)}
-		if !leases {
-			a.withoutLeases()
-			f.b.withoutLeases()
-		}
 		a.put("f", 0, 0, "first") // thinning keeps the first version of a file
 		a.put("f", 0, 0, f.want)
 		if eraser != "thinning" { // it keeps the version that was current at the start of a minute
@@ -64,10 +60,14 @@ func (f *erasedBase) write(off int, s string) {
 }
 
 // replaceBase has mount b publish a version that shares no span with the base beyond theirsAt.
-func (f *erasedBase) replaceBase() {
-	theirs := strings.Repeat("b", baseSize-theirsAt)
-	f.b.put("f", 0, theirsAt, theirs)
+func (f *erasedBase) replaceBase() { f.b.closeFile(f.writeTheirs()) }
+
+// writeTheirs is replaceBase without the close.
+func (f *erasedBase) writeTheirs() *Handle {
+	h, theirs := f.b.open("f", unix.O_RDWR), strings.Repeat("b", baseSize-theirsAt)
+	f.b.writeAt(h, theirsAt, theirs)
 	f.expect(theirsAt, theirs)
+	return h
 }
 
 func (f *erasedBase) eraseBase() {
@@ -119,9 +119,9 @@ var usesOfBase = map[string]func(f *erasedBase){
 func TestErasedBase(t *testing.T) {
 	needs.Time(t)
 	for use, call := range usesOfBase {
-		for _, state := range []string{"changed", "synced", "without leases"} {
+		for _, state := range []string{"changed", "synced"} {
 			t.Run(use+"/"+state, func(t *testing.T) {
-				runErasedBase(t, "budget", state != "without leases", unix.O_RDWR, func(f *erasedBase) {
+				runErasedBase(t, "budget", unix.O_RDWR, func(f *erasedBase) {
 					f.write(100, "mine")
 					if state == "synced" {
 						f.ok(f.h.Fsync())
@@ -143,7 +143,7 @@ func TestBaseErasedWhileAway(t *testing.T) {
 	for eraser := range baseErasers {
 		for _, away := range []string{"paused", "cut off"} {
 			t.Run(eraser+"/"+away, func(t *testing.T) {
-				runErasedBase(t, eraser, true, unix.O_RDWR, func(f *erasedBase) {
+				runErasedBase(t, eraser, unix.O_RDWR, func(f *erasedBase) {
 					f.write(100, "mine")
 					f.replaceBase()
 					f.partition(away == "cut off")
@@ -162,7 +162,7 @@ func TestBaseErasedWhileAway(t *testing.T) {
 
 // The first change reads a small base into memory. An extension does not shorten the version that it moves to.
 func TestExtendSmallErasedBase(t *testing.T) {
-	runErasedBase(t, "retention", false, unix.O_RDONLY, func(f *erasedBase) {
+	runErasedBase(t, "retention", unix.O_RDONLY, func(f *erasedBase) {
 		f.h.Release()
 		f.b.put("f", unix.O_TRUNC, 0, "small")
 		f.h = f.open("f", unix.O_RDWR)
@@ -177,7 +177,7 @@ func TestExtendSmallErasedBase(t *testing.T) {
 // A small file stays in memory after its publish, and needs only the attributes of its base.
 func TestErasedBaseOfFileInMemory(t *testing.T) {
 	for eraser := range baseErasers {
-		runErasedBase(t, eraser, false, unix.O_RDWR|unix.O_TRUNC, func(f *erasedBase) {
+		runErasedBase(t, eraser, unix.O_RDWR|unix.O_TRUNC, func(f *erasedBase) {
 			f.writeAt(f.h, 0, strings.Repeat("o", 1000))
 			f.ok(f.h.Fsync())
 			if eraser != "thinning" {
@@ -192,14 +192,16 @@ func TestErasedBaseOfFileInMemory(t *testing.T) {
 	}
 }
 
-// A mount may be paused after its publish has found the base to be the newest version.
+// A mount may be paused after its publish has found the base to be the newest version. It answers no recall then, so
+// mount b has its lease already.
 func TestBaseErasedDuringPublish(t *testing.T) {
-	runErasedBase(t, "retention", false, unix.O_RDWR, func(f *erasedBase) {
+	runErasedBase(t, "retention", unix.O_RDWR, func(f *erasedBase) {
+		theirs := f.writeTheirs()
 		f.write(100, "mine")
 		f.hook.Set(func(c memcluster.Call) error {
 			if c.Op == "Create" {
 				f.hook.Set(nil)
-				f.replaceBase()
+				f.b.closeFile(theirs)
 				f.eraseBase()
 			}
 			return nil
@@ -211,7 +213,7 @@ func TestBaseErasedDuringPublish(t *testing.T) {
 
 // An append goes to the end of the version that the file has moved to.
 func TestAppendToErasedBase(t *testing.T) {
-	runErasedBase(t, "retention", false, toAppend, func(f *erasedBase) {
+	runErasedBase(t, "retention", toAppend, func(f *erasedBase) {
 		f.replaceBase()
 		f.b.appendLine("f", "theirs")
 		f.eraseBase()
@@ -223,7 +225,7 @@ func TestAppendToErasedBase(t *testing.T) {
 
 // An evicted mount keeps its changes as an unfinished version. They were lost with the base.
 func TestEvictedWithErasedBase(t *testing.T) {
-	runErasedBase(t, "retention", true, unix.O_RDWR, func(f *erasedBase) {
+	runErasedBase(t, "retention", unix.O_RDWR, func(f *erasedBase) {
 		f.write(100, "mine")
 		f.evictMount()
 		f.replaceBase()

@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
 
@@ -112,14 +111,16 @@ func TestDeferredFileLosesItsName(t *testing.T) {
 	})
 }
 
-// TestUnleasedOverwriteOfDeletedLinks: a mount that had missed a file's first link replaced an unrelated file.
+// TestUnleasedOverwriteOfDeletedLinks: an overwrite gets no lease if its file is linked between the two OPENs. Its
+// mount, which had missed that link, replaced an unrelated file.
 func TestUnleasedOverwriteOfDeletedLinks(t *testing.T) {
-	runOnNodes(t, memcluster.Config{}, client.Options{}, &wire.Policies{}, func(a *testFS) {
-		a.withoutLeases().putElsewhere("f", "old")
-		h, b := a.open("f", toCopy), a.second().withoutLeases()
+	runTwo(t, false, func(a, b *testFS) {
+		a.putElsewhere("f", "old")
+		h := a.overwriteAround("f", func() {
+			_, err := b.Link(Caller{}, b.open("f", unix.O_RDONLY).node, eggs.Root, "g")
+			b.ok(err)
+		})
 		a.writeAt(h, 0, "late")
-		_, err := b.Link(Caller{}, b.open("f", unix.O_RDONLY).node, eggs.Root, "g")
-		b.ok(err)
 		a.putElsewhere("f", "unrelated")
 		b.ok(b.Unlink(Caller{}, eggs.Root, "g"))
 		a.closeFile(h)

@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/peers"
 	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/testing/needs"
@@ -89,6 +90,16 @@ func (m *lockMount) move(from, to string) {
 	m.ok(m.Unlink(Caller{}, eggs.Root, from))
 }
 
+// moveByCommand is move by "eggs ln" and "eggs rm". They recall no write lease, so open files have to find out.
+func (m *lockMount) moveByCommand(from, to string) {
+	m.t.Helper()
+	_, err := m.api.Link(m.ctx, eggs.Root, from, eggs.Root, to)
+	m.ok(err)
+	m.ok(m.api.Unlink(m.ctx, eggs.Root, from, 0))
+}
+
+var linkAndUnlink = []func(m *lockMount, from, to string){(*lockMount).move, (*lockMount).moveByCommand}
+
 // overwrite opens a file that has content with O_TRUNC.
 func (m *lockMount) overwrite(name string) *Handle {
 	m.t.Helper()
@@ -98,6 +109,18 @@ func (m *lockMount) overwrite(name string) *Handle {
 		return h
 	}
 	return m.open(name, flags)
+}
+
+// overwriteAround opens a write-once file that has content with O_TRUNC, and has something happen between the two OPENs
+// of that open(2). The overwrite takes its lease in the second one.
+func (m *testFS) overwriteAround(name string, between func()) *Handle {
+	m.t.Helper()
+	e, err := m.Lookup(m.ctx, Caller{}, eggs.Root, name)
+	m.ok(err)
+	_, err = m.Open(m.ctx, Caller{}, e.ID, toCopy)
+	m.fails("the first OPEN", err, eggs.Stale)
+	between()
+	return m.open(name, toCopy)
 }
 
 func (m *lockMount) rewrite(name, s string) {
@@ -126,18 +149,30 @@ func runLinks(t *testing.T, test func(m, other *lockMount)) {
 }
 
 func runLinksIn(t *testing.T, changeable bool, test func(m, other *lockMount)) {
-	alsoWithoutLeases(t, changeable, func(other, m *lockMount) {
+	runMounts(t, changeable, func(other, m *lockMount) {
 		m.put("a", "old")
 		test(m, other)
 	})
 }
 
-// TestLinkAndUnlinkOfOpenFile: another mount links a file and removes its first name while this one writes it.
+// TestLinkAndUnlinkOfOpenFile: another client links a file and removes its first name while this mount writes it.
 func TestLinkAndUnlinkOfOpenFile(t *testing.T) {
-	runLinks(t, func(m, other *lockMount) {
-		h := m.overwrite("a")
+	for _, move := range linkAndUnlink {
+		runLinks(t, func(m, other *lockMount) {
+			h := m.overwrite("a")
+			m.write(h, "new")
+			move(other, "a", "b")
+			m.close(h)
+			other.has("b", "new")
+		})
+	}
+}
+
+// TestLinkAndUnlinkDuringOpen: the same happens before an overwrite has its lease, so that no recall tells it.
+func TestLinkAndUnlinkDuringOpen(t *testing.T) {
+	runLinksIn(t, false, func(m, other *lockMount) {
+		h := m.overwriteAround("a", func() { other.move("a", "b") })
 		m.write(h, "new")
-		other.move("a", "b")
 		m.close(h)
 		other.has("b", "new")
 	})
@@ -183,18 +218,20 @@ func TestLockWonAfterFirstLink(t *testing.T) {
 // TestLockWonAfterLinkAndReplacement: the open file became the one that had got its name. So it was not locked at its
 // anchor, and a link(2) by its other name linked the wrong file.
 func TestLockWonAfterLinkAndReplacement(t *testing.T) {
-	runLinks(t, func(m, other *lockMount) {
-		h := m.open("a", unix.O_RDWR)
-		m.at("SetFileLocks", func() {
-			other.move("a", "b")
-			other.put("a", "unrelated")
+	for _, move := range linkAndUnlink {
+		runLinks(t, func(m, other *lockMount) {
+			h := m.open("a", unix.O_RDWR)
+			m.at("SetFileLocks", func() {
+				move(other, "a", "b")
+				other.put("a", "unrelated")
+			})
+			m.tryLock(h, flock(1, true), nil)
+			other.findsLockAtAnchor("b")
+			m.reads(h, "old")
+			m.ok(m.link("b", "c"))
+			other.has("c", "old")
 		})
-		m.tryLock(h, flock(1, true), nil)
-		other.findsLockAtAnchor("b")
-		m.reads(h, "old")
-		m.ok(m.link("b", "c"))
-		other.has("c", "old")
-	})
+	}
 }
 
 // TestLinkOfRenamedOpenFile: a lock has made the open file the one that has its old name. The inode is still that of
@@ -333,7 +370,6 @@ func TestVersionsOfLinkShareLocks(t *testing.T) {
 // locked there, and its next overwrite changed that file.
 func TestLockAfterNameBecameOtherLink(t *testing.T) {
 	runLinksIn(t, false, func(m, other *lockMount) {
-		m.withoutLeases()
 		h := m.open("a", unix.O_RDWR)
 		other.put("x", "unrelated")
 		other.ok(other.Unlink(Caller{}, eggs.Root, "a"))
@@ -345,16 +381,18 @@ func TestLockAfterNameBecameOtherLink(t *testing.T) {
 		m.write(h, "new")
 		m.close(h)
 		other.has("x", "unrelated")
-		other.has("a", "new")
+		other.has("a", "unrelated")
 	})
 }
 
-// TestNewFileMeetsLink: another mount gives a linked file the name of a new changeable one. A copy overwrote that file
-// under all its names.
+// TestNewFileMeetsLink: another mount gives a linked file the name of a new changeable one, whose mount was evicted. A
+// copy overwrote that file under all its names.
 func TestNewFileMeetsLink(t *testing.T) {
 	runLinksIn(t, true, func(m, other *lockMount) {
-		m.withoutLeases()
 		copied, log := m.open("copy", unix.O_WRONLY|unix.O_TRUNC), m.open("log", toAppend)
+		_, err := peers.Evict(m.ctx, other.api, m.api.ID(), eggs.Root)
+		m.ok(err)
+		time.Sleep(2 * wire.HeartbeatInterval)
 		other.ok(other.link("a", "copy"))
 		other.ok(other.link("a", "log"))
 		m.Poll()
@@ -371,11 +409,10 @@ func TestNewFileMeetsLink(t *testing.T) {
 func TestOTruncOfReplacedLink(t *testing.T) {
 	runLinksIn(t, false, func(m, other *lockMount) {
 		other.ok(other.link("a", "b"))
-		_, err := m.Open(m.ctx, Caller{}, m.node("a"), unix.O_WRONLY|unix.O_TRUNC)
-		m.fails("the first OPEN", err, eggs.Stale)
-		other.put("x", "unrelated")
-		other.ok(other.Rename(m.ctx, Caller{}, eggs.Root, "x", eggs.Root, "a", 0))
-		h := m.open("a", unix.O_WRONLY|unix.O_TRUNC)
+		h := m.overwriteAround("a", func() {
+			other.put("x", "unrelated")
+			other.ok(other.Rename(m.ctx, Caller{}, eggs.Root, "x", eggs.Root, "a", 0))
+		})
 		m.write(h, "new")
 		m.close(h)
 		other.has("a", "unrelated")
@@ -455,17 +492,17 @@ func TestLinkOfTornFile(t *testing.T) {
 	})
 }
 
-// TestOverwriteLosesRace: another mount replaces the file between the lookup and the publish of an overwrite. A stream
-// kept the condition of its first try, and was refused.
+// TestOverwriteLosesRace: another mount publishes an earlier replacement between the lookup and the publish of an
+// overwrite. A stream kept the condition of its first try, and was refused.
 func TestOverwriteLosesRace(t *testing.T) {
 	for _, size := range []int{3, 2 << 20} {
 		runLinksIn(t, false, func(m, other *lockMount) {
-			m.withoutLeases()
-			other.withoutLeases()
+			theirs := other.overwrite("a")
+			other.write(theirs, "theirs")
 			h := m.overwrite("a")
 			m.write(h, strings.Repeat("m", size))
 			h.file.writer = &raceAtClose{h.file.writer, func() {
-				other.rewrite("a", "theirs")
+				other.close(theirs)
 				other.ok(other.Sync())
 			}}
 			m.close(h)

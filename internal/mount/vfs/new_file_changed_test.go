@@ -28,11 +28,11 @@ func TestDirectoryTakesNameOfNewFile(t *testing.T) {
 	})
 }
 
-// TestFirstWriteFollowsMountWithoutLeases: a write keeps the other bytes of a version that was closed before it.
-func TestFirstWriteFollowsMountWithoutLeases(t *testing.T) {
-	runShared(t, func(a, _ *testFS) {
+// TestFirstWriteFollowsOtherMount: a write keeps the other bytes of a version that was closed before it.
+func TestFirstWriteFollowsOtherMount(t *testing.T) {
+	runShared(t, func(a, b *testFS) {
 		h := a.open("f", unix.O_RDWR)
-		a.second().withoutLeases().put("f", 0, 0, "BBBBBBBB")
+		b.put("f", 0, 0, "BBBBBBBB")
 		a.writeAt(h, 0, "AA")
 		a.closeFile(h)
 		a.has("f", "AABBBBBB")

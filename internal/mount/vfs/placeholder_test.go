@@ -165,7 +165,11 @@ func TestPlaceholderChecksMode(t *testing.T) {
 		},
 		"write": func(m *lockMount, h *Handle, publish func()) {
 			publish()
-			m.fails("write", h.Write(user, []byte("X"), 0, unix.O_RDWR, false), eggs.Permission)
+			want := eggs.ReadOnly // as for any second writer
+			if h.file.isChangeable() {
+				want = eggs.Permission
+			}
+			m.fails("write", h.Write(user, []byte("X"), 0, unix.O_RDWR, false), want)
 			m.close(h)
 		},
 		"touch": func(m *lockMount, h *Handle, publish func()) {
@@ -177,22 +181,22 @@ func TestPlaceholderChecksMode(t *testing.T) {
 			m.truncateTo(h, 0)
 			publish()
 			m.lockFile(h)
-			m.reads(h, "")
-		},
-		"merge": func(m *lockMount, h *Handle, publish func()) {
-			m.ok(h.Write(user, []byte("X"), 6, unix.O_RDWR, false))
-			if publish(); h.file.isChangeable() {
-				m.fails("fsync", h.Fsync(), eggs.Permission)
+			if h.file.isChangeable() { // it has written nothing, so it would follow the other file
+				m.readFails(h, eggs.Permission)
+			} else {
+				m.reads(h, "")
 			}
-			m.reads(h, "\x00\x00\x00\x00\x00\x00X")
+		},
+		"write before the publish": func(m *lockMount, h *Handle, publish func()) {
+			m.fails("write", h.Write(user, []byte("X"), 6, unix.O_RDWR, false), eggs.Permission)
+			publish()
+			m.readFails(h, eggs.Permission)
 		},
 	} {
 		for _, changeable := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", changeable ", changeable), func(t *testing.T) {
 				runMounts(t, changeable, func(a, b *lockMount) {
-					a.withoutLeases()
-					b.withoutLeases()
-					_, held, err := a.Create(a.ctx, Caller{}, eggs.Root, "f", toReserve, 0o600)
+					_, held, err := a.Create(a.ctx, Caller{}, eggs.Root, "f", unix.O_WRONLY|unix.O_EXCL, 0o600)
 					a.ok(err)
 					b.fails("O_EXCL", b.createExclusive(user, "f"), eggs.Exist)
 					test(b, b.openExisting(user, "f", unix.O_RDWR), func() {

@@ -31,9 +31,9 @@ func runWriteOnce(t *testing.T, test func(*testFS)) {
 func TestUnarchivedFileStaysUnderConstruction(t *testing.T) {
 	for _, size := range []int{10, 2 * spool.MinMemory} {
 		runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
-			m.withoutLeases()
-			h := m.open("f", unix.O_WRONLY)
+			h := m.open("tmp", unix.O_WRONLY)
 			m.ok(tryWrite(h, 0, size))
+			m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "f", 0)) // no lease keeps that name free
 			_, err := m.other.Mkdir(m.ctx, eggs.Root, "f", client.CreateOptions{})
 			m.ok(err)
 			m.fails("close", h.Flush(Caller{}, 0), eggs.IsDir)

@@ -35,23 +35,28 @@ func (m *testFS) unlinkUnanswered() {
 // TestCloseAfterUnansweredUnlink: a close that cannot learn the outcome of an unlink fails. It published the file if
 // the outage ended in time, and so brought the name back.
 func TestCloseAfterUnansweredUnlink(t *testing.T) {
-	for name, open := range map[string]func(*testFS) *Handle{
-		"write-once": (*testFS).overwrite,
-		"renamed over a changeable file": func(m *testFS) *Handle {
-			m.appendLine("f", "old")
-			h := m.open("tmp", unix.O_WRONLY)
-			m.writeAt(h, 0, "new")
-			m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "f", 0))
-			return h
-		},
+	renameOver := func(m *testFS) *Handle {
+		m.putElsewhere("f", "old")
+		h := m.open("tmp", unix.O_WRONLY)
+		m.writeAt(h, 0, "new")
+		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "f", 0))
+		return h
+	}
+	for name, c := range map[string]struct {
+		changeable bool
+		open       func(*testFS) *Handle
+		want       error
+	}{
+		"an overwrite looks for its leased file": {true, (*testFS).overwrite, nil},
+		"renamed over a write-once file":         {false, renameOver, eggs.Timeout},
+		"renamed over a changeable file":         {true, renameOver, eggs.Timeout},
 	} {
 		t.Run(name, func(t *testing.T) {
-			runChangeable(t, func(m *testFS) {
-				m.withoutLeases()
-				h := open(m)
+			runInCluster(t, client.Options{}, filesTag(c.changeable), func(m *testFS) {
+				h := c.open(m)
 				m.unlinkUnanswered()
-				if err := h.Flush(Caller{}, 0); eggs.KindOf(err) != eggs.Timeout {
-					m.t.Errorf("close: %v, want Timeout", err)
+				if err := h.Flush(Caller{}, 0); !errors.Is(err, c.want) {
+					m.t.Errorf("close: %v, want %v", err, c.want)
 				}
 				h.Release()
 				if _, err := m.other.Lookup(m.ctx, eggs.Root, "f"); !errors.Is(err, eggs.NotExist) {

@@ -10,8 +10,8 @@ var mountLinkRaces = []Race{
 			off("internal/mount/vfs/locate.go", "at, a, err = fs.searchVersion(ctx, at.dir, first)")...),
 	},
 	{
-		"another mount links a file that is being overwritten and removes its name", "internal/mount/vfs",
-		"TestLinkAndUnlinkOfOpenFile/changeable=false",
+		"another mount links a file and removes its name between the two OPENs of an overwrite", "internal/mount/vfs",
+		"TestLinkAndUnlinkDuringOpen",
 		"findReplaced asks the overwritten version for its anchor",
 		cut("internal/mount/vfs/succession.go", "if !failed && !at.inAnchor() && e.Target != origin {",
 			"if !OFF && !failed && !at.inAnchor() && e.Target != origin {"),
@@ -19,8 +19,8 @@ var mountLinkRaces = []Race{
 	{
 		"an overwrite is published after the first link", "internal/mount/vfs", "TestFirstLinkDuringOverwrite",
 		"the publish names the version that it replaces",
-		cut("internal/mount/vfs/succession.go", "if at.inAnchor() || !failed",
-			"if OFF || at.inAnchor() || !failed"),
+		cut("internal/mount/vfs/succession.go", "} else if isSiblings && try >= maxSiblingRaces {",
+			"} else if OFF || isSiblings && try >= maxSiblingRaces {"),
 	},
 	{
 		"a first link between the lookup and the unlink of an open file", "internal/mount/vfs",
