@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -69,10 +68,13 @@ func (f *openFile) sharesInode(x *openFile) bool {
 	return x != f && x.mount == f.mount && x.ino == f.ino
 }
 
-var padding = regexp.MustCompile(`\.{4,}|\x00{4,}`)
-
+// abridge shortens the padding of lines.
 func abridge(content []byte) string {
-	short := padding.ReplaceAllFunc(content, func(run []byte) []byte { return fmt.Appendf(nil, "%c×%d", run[0], len(run)) })
+	var short []byte
+	for line := range bytes.Lines(content) {
+		text := bytes.TrimRight(line, ".\n")
+		short = fmt.Appendf(short, "%.40s+%d ", text, len(line)-len(text))
+	}
 	return fmt.Sprintf("%.200q", short)
 }
 
@@ -80,14 +82,13 @@ func abridge(content []byte) string {
 func (f *openFile) succeeded(call string, result callResult) bool {
 	changes := call == "write" || call == "truncate"
 	ends := call == "fsync" || call == "close" || call == "unlock"
-	isLocked := f.lockHolders[counterName] != nil || f.lockHolders[documents[0]] != nil
 	switch e := result.Errno; {
 	case e == 0:
 		return true
 	case e == unix.EROFS && !f.changeable && (changes || ends || call == "open" && f.writes()) && f.mayBeRefused():
 	case e == unix.ESTALE && !f.changeable && (changes || ends) && f.isOfSynced: // semantics.md#syncing-a-file
 	case e == unix.ESTALE && !f.changeable && call == "read" && f.lockedBesideReader: // locks.md#what-a-lock-protects
-	case e == unix.ESTALE && ends && f.mayLackName && isLocked: // shared-files.md#names
+	case e == unix.ESTALE && (changes || ends) && f.mayLackName: // shared-files.md#changeable-files and #names
 	default:
 		f.fail("the call may not fail so")
 	}

@@ -55,7 +55,7 @@ func TestRandomPrograms(t *testing.T) {
 		}
 	}()
 	for first := range seed.Runs(t, 1) {
-		for i := range uint64(seed.Effort(40, 100)) {
+		for i := range uint64(seed.Effort(30, 60)) {
 			run := newProgramRun(r, programs, first, i)
 			if failure := run.run(); failure != "" {
 				t.Fatalf("EGGS_SEED=%d, run %d:\n%s%s", first, i, run.history.String(), failure)

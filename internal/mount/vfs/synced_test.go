@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/closing"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/testing/fstest"
 )
 
@@ -208,15 +209,20 @@ func TestSyncedFileOverwrittenOnItsMount(t *testing.T) {
 // TestFileSyncedAtItsEndIsReplaced: a second saver does not truncate it in place.
 func TestFileSyncedAtItsEndIsReplaced(t *testing.T) {
 	runWriteOnce(t, func(m *testFS) {
-		first := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
-		m.writeAt(first, 0, "first")
-		m.ok(first.Fsync())
-		second := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
-		m.closeFile(first)
-		m.published("f", "first")
-		m.writeAt(second, 0, "second")
-		m.closeFile(second)
-		m.published("f", "second")
+		m.putElsewhere("old", "content")
+		for _, name := range []string{"new", "old"} {
+			first := m.open(name, unix.O_RDWR)
+			m.truncateTo(first, 0)
+			m.writeAt(first, 0, "first")
+			m.ok(first.Fsync())
+			time.Sleep(2 * nodes.RetryTimeout) // the callers have no pid
+			second := m.open(name, toCopy)
+			m.closeFile(first)
+			m.published(name, "first")
+			m.writeAt(second, 0, "second")
+			m.closeFile(second)
+			m.published(name, "second")
+		}
 	})
 }
 
