@@ -86,14 +86,18 @@ func (f *openFile) succeeded(call string, result callResult) bool {
 	case e == 0:
 		return true
 	case e == unix.EROFS && !f.changeable && (changes || ends || call == "open" && f.writes()) && f.mayBeRefused():
-	case e == unix.ESTALE && !f.changeable && (changes || ends) && f.isOfSynced: // semantics.md#syncing-a-file
+	case e == unix.ESTALE && (changes || ends) && f.mayBeStale():
+	case e == unix.ESTALE && call == "unlock" && slices.ContainsFunc(f.files, (*openFile).mayBeStale): // locks.md
 	case e == unix.ESTALE && !f.changeable && call == "read" && f.lockedBesideReader: // locks.md#what-a-lock-protects
-	case e == unix.ESTALE && (changes || ends) && f.mayLackName: // shared-files.md#changeable-files and #names
 	default:
 		f.fail("the call may not fail so")
 	}
 	return false
 }
+
+// mayBeStale reports whether a file may have been replaced after a sync (semantics.md#syncing-a-file), or have lost its
+// name (shared-files.md#changeable-files and #names).
+func (f *openFile) mayBeStale() bool { return f.isOfSynced && !f.changeable || f.mayLackName }
 
 // mayBeRefused reports whether a writer may change a finished file (semantics.md#changing-a-file), or be the second one
 // of a file (shared-files.md#write-once-files).
