@@ -21,13 +21,17 @@ type Inspector struct {
 
 	forks    *ForkCounter
 	departed departures
+	appender callFile
 }
 
 // NewInspector returns an Inspector, which must be closed.
 func NewInspector() *Inspector { return &Inspector{forks: OpenForkCounter()} }
 
-// Close releases the inspector's descriptor.
-func (in *Inspector) Close() { in.forks.Close() }
+// Close releases the inspector's descriptors.
+func (in *Inspector) Close() {
+	in.forks.Close()
+	in.appender.close()
+}
 
 // Forks is ForkCounter.Count.
 func (in *Inspector) Forks() uint64 { return in.forks.Count() }
@@ -93,4 +97,3 @@ func (*Inspector) Related(pid uint32, to []uint32) bool       { return Related(p
 func (*Inspector) Groups(thread, uid uint32) ([]uint32, bool) { return Groups(thread, uid) }
 func (*Inspector) Gone(pid uint32) bool                       { return Gone(pid) }
 func (*Inspector) OverridesAppend(thread uint32) bool         { return OverridesAppend(thread) }
-func (*Inspector) WriteSize(thread uint32) int64              { return WriteSize(thread) }

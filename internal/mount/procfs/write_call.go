@@ -32,8 +32,8 @@ func InWrite(thread uint32) (is, known bool) {
 
 // WriteSize returns the number of bytes of the write(2), writev(2) or similar call for which a thread has sent a FUSE
 // request. It returns 0 for any other call, and if the thread's calls are hidden from the mount.
-func WriteSize(thread uint32) int64 {
-	call, _ := decodeCall(awaitSyscall(thread)) // number, fd, buffer, count
+func (in *Inspector) WriteSize(thread uint32) int64 {
+	call, _ := decodeCall(in.appender.await(thread)) // number, fd, buffer, count
 	switch call[0] {
 	case unix.SYS_WRITE, unix.SYS_PWRITE64:
 		return int64(call[3])

@@ -13,6 +13,8 @@ import (
 
 func TestWriteSize(t *testing.T) {
 	data := make([]byte, 3<<20+7) // more than a pipe holds
+	in := NewInspector()
+	defer in.Close()
 	for name, c := range map[string]struct {
 		write func(fd int) (int, error)
 		want  int64
@@ -33,8 +35,10 @@ func TestWriteSize(t *testing.T) {
 		thread := <-threads
 		_, err := reader.Read(make([]byte, 1)) // the call has begun
 		require.NoError(t, err)
-		if got := WriteSize(thread); got != c.want {
-			t.Errorf("%s: WriteSize = %d, want %d", name, got, c.want)
+		for range 3 { // the last time through the open file
+			if got := in.WriteSize(thread); got != c.want {
+				t.Errorf("%s: WriteSize = %d, want %d", name, got, c.want)
+			}
 		}
 		_, err = io.Copy(io.Discard, reader)
 		require.NoError(t, err)
