@@ -160,5 +160,8 @@ for _ in range(2):
     os.rename("running/job", "new/job")
 os.close(os.open("result", os.O_WRONLY | os.O_CREAT, dir_fd=job))
 assert os.listdir("new/job") == os.listdir(other + "new/job") == ["result"]
-assert os.stat("new/job").st_ino == os.fstat(job).st_ino`)
+assert os.stat("new/job").st_ino == os.fstat(job).st_ino
+os.mkdir("new/job/out")
+os.rename(other + "new/job", other + "running/job")
+os.rename("running/job/out", "done/job") # the name of the moved directory is also that of the target`)
 }

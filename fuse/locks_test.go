@@ -169,6 +169,12 @@ func TestReadOnlyMountSharesLocks(t *testing.T) {
 	}
 }
 
+// TestEndOfShellsLockPublishes: flock(1) has exited when its shell closes the descriptor.
+func TestEndOfShellsLockPublishes(t *testing.T) {
+	newTestMount(t).sh(`echo 1 >f; exec 9<f; flock 9; exec 8>f; echo 2 >&8; exec 9<&-
+		[ "$(flock "$O/f" cat "$O/f" 8>&-)" = 2 ]`)
+}
+
 // TestLockBesideReader: the holder of a lock never reads an overwritten file from the cache, and a reader without a
 // lock never reads two versions.
 func TestLockBesideReader(t *testing.T) {

@@ -112,7 +112,11 @@ func newProgramRun(m *testMount, programs []*program, seed, number uint64) *prog
 	for len(r.jobs) == 0 {
 		r.jobs = slices.DeleteFunc(slices.Clone(allJobs), func(func(*program)) bool { return r.IntN(3) > 0 })
 	}
-	if r.IntN(2) == 0 {
+	switch r.IntN(4) {
+	case 0: // nothing but saves that sync, which is what most programs do
+		r.jobs = []func(*program){(*program).save}
+		r.events = map[event]bool{syncsAtEnd: true, syncsMidway: r.events[syncsMidway], kills: r.events[kills]}
+	case 1, 2:
 		r.jobs = append(r.jobs, (*program).save, (*program).save)
 	}
 	top := memcluster.Mkdir(m, m.api, m.root, r.top)

@@ -1,6 +1,8 @@
 package raftshard
 
 import (
+	"slices"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/raft/statestore"
@@ -20,7 +22,12 @@ func holesOf(id eggs.InodeID, f *FileRecord) []byteRange {
 	if f.GetSize() < fileattr.MinHole {
 		return nil
 	}
-	return fileattr.HolesOf[byteRange](&wire.Attr{Id: uint64(id), Size: f.Size, Xattrs: xattrMap(f.Xattrs)})
+	i := slices.IndexFunc(f.Xattrs, func(x *Xattr) bool { return x.Name == fileattr.Holes })
+	if i < 0 {
+		return nil
+	}
+	xattrs := map[string][]byte{fileattr.Holes: f.Xattrs[i].Value}
+	return fileattr.HolesOf[byteRange](&wire.Attr{Id: uint64(id), Size: f.Size, Xattrs: xattrs})
 }
 
 // bytesIn returns how many bytes of some disjoint ranges are within [from, to).

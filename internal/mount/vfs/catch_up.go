@@ -36,7 +36,7 @@ func (f *file) catchUp(ctx context.Context, relocked bool) error {
 		return err
 	}
 	s, locked := f.info(), c.isLocked()
-	if f.changeable.Load() != c || f.err != nil || s.ended || !s.HasName() || c.isFrozen(false) {
+	if !c.isCurrentMode() || f.err != nil || s.ended || !s.HasName() || c.isFrozen(false) {
 		return nil
 	}
 	c.wasLocked = c.wasLocked || locked

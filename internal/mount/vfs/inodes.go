@@ -39,9 +39,10 @@ type inode struct {
 	pages   *pagecache.Node
 
 	// These are for lock_overwritten.go.
-	readers   int         // handles that cannot write
-	locking   int         // those of them that are asking for a lock
-	overwrite *lazyReader // what they read instead of the write-once file that they have opened; may be nil
+	readers   int          // handles that cannot write
+	locking   int          // those of them that are asking for a lock
+	overwrite *lazyReader  // what they read instead of the write-once file that they have opened; may be nil
+	declined  eggs.InodeID // the last version that a reader without a lock has kept from being shown
 
 	finished    bool     // its open file began as a published write-once file with content
 	standIn     *standIn // may be nil

@@ -135,6 +135,9 @@ func (f *changeable) seenAt(ctx context.Context, at dentry) error {
 	}
 	f.io.Lock()
 	defer f.io.Unlock()
+	if !f.isCurrentMode() {
+		return nil
+	}
 	a, err := f.fs.lookupVersion(ctx, at, f.first) // that lookup may be older than a rename on this mount
 	if a != nil {
 		f.link(homeOf(a, at))

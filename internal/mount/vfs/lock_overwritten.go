@@ -73,16 +73,20 @@ func (t *inodeTable) endReader(h *Handle) {
 }
 
 // awaitLockers reports whether all readers of a node are asking for a lock. It gives the others a moment to do so, or
-// to end: RELEASE comes late. It holds mu when it calls then.
-func (t *inodeTable) awaitLockers(n *inode, then func()) bool {
+// to end, since RELEASE comes late. It waits only once for each newest version, and holds mu when it calls then.
+func (t *inodeTable) awaitLockers(n *inode, newest eggs.InodeID, then func()) bool {
 	for ticks := 0; ; ticks++ {
 		t.mu.Lock()
 		allAsk := n.locking == n.readers
 		if allAsk {
 			then()
 		}
+		if ticks == closeTicks {
+			n.declined = newest
+		}
+		givesUp := n.declined == newest
 		t.mu.Unlock()
-		if allAsk || ticks == closeTicks {
+		if allAsk || givesUp {
 			return allAsk
 		}
 		time.Sleep(closeTick)
@@ -110,23 +114,30 @@ func (t *locks) followOverwrite(ctx context.Context, w *lockWait) error {
 		return nil
 	}
 	newest, err := fs.findOverwrite(ctx, append(slices.Clone(w.file.share.names), at), h.shownReader().id)
+	isCollected := eggs.KindOf(err) == eggs.NotExist // so nothing tells an overwrite from another file
 	switch {
-	case newest == 0:
+	case newest == nil && !isCollected:
 		return err
 	case h.backed: // no read could fail
 		return errOutdated
-	case h.version == 0 || !fs.showOverwrite(h, newest):
+	case isCollected || h.version == 0:
+		h.markOutdated()
+	case nodeOf(newest) == fs.inodes.firstOf(h.node): // it was written after an fsync(2), and lookups find this node
+		if fs.inodes.setVersion(h.node, newest.ID) {
+			fs.Pages().Drop(h.node)
+		}
+	case !fs.showOverwrite(h, newest.ID):
 		h.markOutdated()
 	}
 	return nil
 }
 
-// findOverwrite returns the version that has overwritten a write-once one under one of some names, or 0.
-func (fs *FS) findOverwrite(ctx context.Context, names []dentry, id eggs.InodeID) (eggs.InodeID, error) {
+// findOverwrite returns the version that has overwritten a write-once one under one of some names, or nil.
+func (fs *FS) findOverwrite(ctx context.Context, names []dentry, id eggs.InodeID) (*client.Attr, error) {
 	for _, at := range slices.Compact(names) {
 		e, err := fs.entryAt(ctx, at)
 		if err != nil || e.Target == id {
-			return 0, err
+			return nil, err
 		}
 		if !isRegular(e.Attr) {
 			continue
@@ -136,20 +147,20 @@ func (fs *FS) findOverwrite(ctx context.Context, names []dentry, id eggs.InodeID
 			old, err = retained.attr, nil
 		}
 		if err != nil {
-			return 0, staleIfCollected(id, err)
+			return nil, err
 		}
 		if areVersions(e.Attr, &old) {
-			return e.Target, nil
+			return e.Attr, nil
 		}
 	}
-	return 0, nil
+	return nil, nil
 }
 
 // showOverwrite makes a reader's node show a version, and reports false if another reader keeps the present one.
 func (fs *FS) showOverwrite(h *Handle, version eggs.InodeID) bool {
 	other := fs.openReader(version, h.uid)
 	other.watch(h.name())
-	shown := fs.inodes.awaitLockers(h.inode, func() { h.inode.overwrite, other = other, h.inode.overwrite })
+	shown := fs.inodes.awaitLockers(h.inode, version, func() { h.inode.overwrite, other = other, h.inode.overwrite })
 	if shown {
 		fs.Pages().Drop(h.node)
 	}
@@ -179,7 +190,7 @@ func (f *file) adoptNewest(ctx context.Context, w *lockWait) error {
 	f.io.Lock()
 	at, newest, err := f.findAdoptable(ctx, w.file)
 	// An empty file is filled under the node of its readers.
-	adopts := newest != nil && (f.body.Size() == 0 || f.fs.inodes.awaitLockers(f.inode, func() {}))
+	adopts := newest != nil && (f.body.Size() == 0 || f.fs.inodes.awaitLockers(f.inode, newest.ID, func() {}))
 	if adopts {
 		writeOnce{f}.adopt(at, *newest)
 	}

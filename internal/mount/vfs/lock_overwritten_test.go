@@ -149,3 +149,22 @@ func TestUnlockSparesOthersCopy(t *testing.T) {
 		m.published("f", "old")
 	})
 }
+
+// TestLockShowsContinuedFile: a file that is written after its fsync(2) keeps its node, so later opens must not find
+// the version that a lock has shown.
+func TestLockShowsContinuedFile(t *testing.T) {
+	runTwo(t, false, func(a, b *testFS) {
+		w := a.open("f", unix.O_WRONLY)
+		a.writeAt(w, 0, "1")
+		a.ok(w.Fsync())
+		h := b.open("f", unix.O_RDONLY)
+		a.writeAt(w, 1, "2")
+		a.ok(w.Fsync())
+		b.tryLock(h, flock(1, true), nil)
+		b.reads(h, "12")
+		b.ok(h.Unlock(flock(1, true)))
+		a.writeAt(w, 0, "3")
+		a.closeFile(w)
+		b.reads(b.open("f", unix.O_RDONLY), "32")
+	})
+}

@@ -64,6 +64,14 @@ type fileLocks struct {
 	wasRead atomic.Bool
 }
 
+// handleLocks is what a handle records for its locks.
+type handleLocks struct {
+	hasLocked atomic.Bool // a lock was asked for through it
+	locking   int         // how many such requests are in progress; under inodeTable.mu
+	outdated  atomic.Bool // its lock has found a version that it cannot show (lock_overwritten.go)
+	backed    bool        // see SetBacked
+}
+
 // lockWait is a request for a lock.
 type lockWait struct {
 	fileLock

@@ -95,6 +95,9 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 		return nil, nil
 	}
 	defer f.io.Unlock()
+	if !f.isCurrentMode() {
+		return nil, nil
+	}
 	if !f.state.unpublished() {
 		if err := f.recoverName(); err != nil {
 			return nil, err

@@ -37,7 +37,7 @@ var outageRaces = []Race{
 	{
 		"a file is moved while its writer is a silent delegate", "internal/mount/vfs", "TestMoveAwaitsSilentDelegate",
 		"the move waits for the eviction",
-		cut("internal/mount/vfs/lease_moves.go", "s.Trusted || s.Kind", "s.Trusted || !OFF && s.Kind"),
+		cut("internal/mount/vfs/lease_moves.go", "s.Trusted || !m.writeOnce", "s.Trusted || !OFF && !m.writeOnce"),
 	},
 	{
 		"an eviction within an exclusive rename", "internal/mount/vfs", "TestEvictionAtEveryWait/exclusive",
