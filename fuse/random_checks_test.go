@@ -261,10 +261,11 @@ func (f *openFile) acknowledge() {
 		return
 	}
 	// The loser among replacements is a checkpoint until its RELEASE (shared-files.md#replacements).
+	staysOpen := !isClosed || slices.ContainsFunc(f.files, f.sharesInode)
 	for start := time.Now(); ; time.Sleep(5 * time.Millisecond) {
 		hasCheckpoint := f.dropStored() && f.hasCheckpoint()
 		switch {
-		case hasCheckpoint && !isClosed, !f.dropStored():
+		case hasCheckpoint && staysOpen, !f.dropStored():
 			return
 		case !hasCheckpoint && (!isClosed || time.Since(start) > time.Second), time.Since(start) > time.Minute:
 			f.fail("no version has %s", abridge(f.due[0]))

@@ -24,7 +24,7 @@ func (fs *FS) arriving(c Caller) Caller {
 func (f *file) stamp(c Caller) {
 	f.meta.Lock()
 	defer f.meta.Unlock()
-	isSetByProgram := f.attr.Mtime != f.writtenAt
+	isSetByProgram := f.writtenAt == 0 || f.attr.Mtime != f.writtenAt
 	if isSetByProgram || c.arrived < f.writtenAt+eggs.Time(minStampDelay) {
 		return
 	}

@@ -13,7 +13,6 @@ import (
 // TestFileIsDatedFromItsPublish: what was built from the previous version while a file was open must look older than
 // that file.
 func TestFileIsDatedFromItsPublish(t *testing.T) {
-	const given = eggs.Time(1e18)
 	closeFile := func(m *testFS, h *Handle) { m.closeFile(h) }
 	for name, c := range map[string]struct {
 		pause   time.Duration
@@ -31,8 +30,7 @@ func TestFileIsDatedFromItsPublish(t *testing.T) {
 				h := m.open("f", unix.O_WRONLY)
 				m.writeAt(h, 0, "content")
 				want := h.file.currentAttr().Mtime
-				if c.setsOwn {
-					want = given
+				if c.setsOwn { // even the one that the file has
 					_, err := m.SetAttr(Caller{}, h.node, h, nil, client.SetAttr{Mtime: &want})
 					m.ok(err)
 				}
