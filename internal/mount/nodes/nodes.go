@@ -98,14 +98,6 @@ func (t *Table) Assign(first, node eggs.InodeID) {
 // Twin returns the node for a caller that may write a finished file: that of its other writers, or one without readers.
 // joins: the caller may see their unpublished changes.
 func (t *Table) Twin(first eggs.InodeID, joins bool) eggs.InodeID {
-	// A synced file keeps its writer's node, and vim compares the inode number of that with its descriptor's.
-	if public := t.Of(first); Base(public) != first {
-		for n := firstTwin; n < lastTwin; n += firstTwin {
-			if twin := Base(public) | n; twin != public && t.use(twin) == Unused {
-				return twin
-			}
-		}
-	}
 	free := first | lastTwin
 	for n := lastTwin; n > 0; n -= firstTwin {
 		switch use := t.use(first | n); {

@@ -226,6 +226,9 @@ func (f writeOnce) find(ctx context.Context, id eggs.InodeID, lastName string) (
 		return at, e, err
 	case at.inAnchor() && e.Target == 0:
 		return dentry{}, e, nil
+	case e.Anchor != 0 && f.isContinuation(e): // a version after the leased one has been linked
+		e.Target = e.Attr.ID
+		return homeOf(e.Attr, at), e, nil
 	case at.inAnchor() || e.Target == id || f.isSiblings(e.Target) || f.isContinuation(e):
 		return at, e, nil
 	case id == 0:
