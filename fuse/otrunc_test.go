@@ -186,12 +186,12 @@ func TestUnlinkOfOpenLockFile(t *testing.T) {
 func TestInodeNumberStaysAtOpen(t *testing.T) {
 	newTestMount(t).python(`
 open("f", "w").write("save 0")
-for i in range(1, 8):
-    before, reader = os.stat("f").st_ino, open("f", "rb", 0)
+for i in range(1, 30):
+    before, reader = os.stat("f").st_ino, i % 3 == 0 and open("f", "rb", 0)
     f = os.open("f", os.O_WRONLY | os.O_CREAT)
     assert os.fstat(f).st_ino == before, i
     os.ftruncate(f, 0); os.write(f, b"save")
-    assert reader.read() == b"save %d" % (i - 1), i
-    os.write(f, b" %d" % i); os.fsync(f); os.close(f); reader.close()
+    assert not reader or reader.read() == b"save %d" % (i - 1), i
+    os.write(f, b" %d" % i); os.fsync(f); os.close(f); reader and reader.close()
     assert open(os.environ["O"] + "/f").read() == open("f").read() == "save %d" % i, i`)
 }

@@ -71,7 +71,7 @@ type Table struct {
 	anonymous lru.Expiring[Name, *anonymousOpen]
 }
 
-// New returns an empty table. Twin, MayCache and MayBeLast call use.
+// New returns an empty table. Twin, UnusedTwin, MayCache and MayBeLast call use.
 func New(use func(node eggs.InodeID) Use) *Table {
 	t := &Table{use: use, assigned: map[eggs.InodeID]eggs.InodeID{}}
 	t.retries.Keep, t.anonymous.Keep = RetryTimeout, RetryTimeout
@@ -108,6 +108,17 @@ func (t *Table) Twin(first eggs.InodeID, joins bool) eggs.InodeID {
 		}
 	}
 	return free
+}
+
+// UnusedTwin returns another twin with the inode number of a node, or 0 if all are in use.
+func (t *Table) UnusedTwin(node eggs.InodeID) eggs.InodeID {
+	twins := Twins(node)
+	for _, twin := range twins[1:] {
+		if twin != node && t.use(twin) == Unused {
+			return twin
+		}
+	}
+	return 0
 }
 
 // MayCache reports whether a reader of a finished file may use the pages and the size of a node. It may not if a writer

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"time"
@@ -34,6 +35,10 @@ func (fs *FS) twinFor(ctx context.Context, c Caller, at dentry, a *client.Attr) 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !changeable && (writes || c.Reopens) {
+		// A synced file keeps its writer's node, and vim compares the inode number of that with its descriptor's.
+		if retries && nodes.IsTwin(r.Node) && nodes.Base(r.Node) != first {
+			return cmp.Or(fs.nodes.UnusedTwin(r.Node), fs.nodes.Twin(first, writes))
+		}
 		return fs.nodes.Twin(first, writes)
 	}
 	if changeable && backed && fs.nodes.Of(first) == r.Node { // all programs share that one from now on
