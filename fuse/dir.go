@@ -26,7 +26,7 @@ func (f *fileSystem) replyEntry(out *gofuse.EntryOut, e *vfs.Entry, err error) g
 		f.acls.show(e.ID, hasACL(&e.Attr.Attr))
 		out.NodeId, out.Generation = f.node(e.ID), f.vfs.Generation(e.ID)
 		if e.IsAlias {
-			out.NodeId = f.aliases.add(e.ID)
+			out.NodeId = f.answers.aliases.add(e.ID)
 		} else {
 			f.volumes.note(e.ID, e.Volume)
 		}
@@ -100,7 +100,7 @@ func (f *fileSystem) isSamba(in *gofuse.InHeader) bool {
 // Forget says that the kernel has forgotten a node.
 func (f *fileSystem) Forget(node, lookups uint64) {
 	if isAlias(node) {
-		f.aliases.forget(node)
+		f.answers.aliases.forget(node)
 		return
 	}
 	if f.inSnapshot(node) {

@@ -92,13 +92,13 @@ func TestFailedLookupKeepsMountsInSnapshots(t *testing.T) {
 		r.readsAt(path, "inner")
 		r.readsAt(filepath.Join(filepath.Dir(path), "link"), "below")
 		c.m.fs.Forget(node, 1<<30)
-		c.m.fs.pastNames.mu.Lock()
-		for at, a := range c.m.fs.pastNames.byName {
+		c.m.fs.answers.pastNames.mu.Lock()
+		for at, a := range c.m.fs.answers.pastNames.byName {
 			if a.node == node {
 				t.Errorf("the name %s is left after FORGET", at.name)
 			}
 		}
-		c.m.fs.pastNames.mu.Unlock()
+		c.m.fs.answers.pastNames.mu.Unlock()
 	}
 }
 

@@ -43,7 +43,7 @@ func (f *fileSystem) notePastName(in *gofuse.InHeader, name string, out *gofuse.
 	if !mayBePast || !f.kernel.dropsFailedNames() {
 		return
 	}
-	t, at := &f.pastNames, kernelName{in.NodeId, name}
+	t, at := &f.answers.pastNames, kernelName{in.NodeId, name}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if out.NodeId == 0 || !f.isPast(out.NodeId) {
@@ -67,7 +67,7 @@ func (f *fileSystem) notePastName(in *gofuse.InHeader, name string, out *gofuse.
 // repeatPastName returns the last answer for a name whose lookup has failed with err, or the zero value. It counts as a
 // lookup.
 func (f *fileSystem) repeatPastName(in *gofuse.InHeader, name string, err error) pastAnswer {
-	t := &f.pastNames
+	t := &f.answers.pastNames
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.byName[kernelName{in.NodeId, name}]
@@ -86,7 +86,7 @@ func (f *fileSystem) forgetPastNames(node uint64) {
 	if !f.isPast(node) {
 		return
 	}
-	t := &f.pastNames
+	t := &f.answers.pastNames
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if f.addLookups(node, 0) {

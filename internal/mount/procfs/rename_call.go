@@ -23,7 +23,8 @@ func Renames(thread uint32, name string) (isLast bool) {
 		addresses = []uint64{call[1], call[2]}
 	}
 	for _, address := range addresses {
-		dir, last := path.Split(strings.TrimRight(unix.ByteSliceToString(readMemory(thread, address, unix.PathMax)), "/"))
+		argument := unix.ByteSliceToString(readMemory(thread, address, unix.PathMax))
+		dir, last := path.Split(strings.TrimRight(argument, "/"))
 		if slices.Contains(strings.Split(dir, "/"), name) {
 			return false
 		}

@@ -64,7 +64,7 @@ func (t *locks) forgetEvicted(h *Handle) {
 // checkLocks returns an error if the handle had locks when this mount was evicted.
 func (h *Handle) checkLocks() error {
 	t := &h.fs.locks
-	if !h.hasLocked.Load() {
+	if !h.locks.asked.Load() {
 		return nil
 	}
 	if err := t.checkShare(t.fs.ctx, h.name()); eggs.KindOf(err) != eggs.Evicted {

@@ -24,7 +24,7 @@ var errOutdated = eggs.E("fuse.read", eggs.Stale,
 
 // checkOutdated precedes a read.
 func (h *Handle) checkOutdated() error {
-	if h.outdated.Load() && h.fs.locks.heldThrough(h) {
+	if h.locks.outdated.Load() && h.fs.locks.heldThrough(h) {
 		return errOutdated
 	}
 	return nil
@@ -52,9 +52,9 @@ func (t *inodeTable) beginLock(h *Handle) (end func()) {
 	count := func(requests int) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		h.inode.locking -= min(h.locking, 1)
-		h.locking += requests
-		h.inode.locking += min(h.locking, 1)
+		h.inode.locking -= min(h.locks.locking, 1)
+		h.locks.locking += requests
+		h.inode.locking += min(h.locks.locking, 1)
 	}
 	if h.mayWrite() {
 		return func() {}
@@ -95,7 +95,7 @@ func (t *inodeTable) awaitLockers(n *inode, newest eggs.InodeID, then func()) bo
 
 // markOutdated makes a handle's reads fail for as long as it has a lock.
 func (h *Handle) markOutdated() {
-	h.outdated.Store(true)
+	h.locks.outdated.Store(true)
 	h.fs.Pages().Drop(h.node)
 }
 
@@ -118,7 +118,7 @@ func (t *locks) followOverwrite(ctx context.Context, w *lockWait) error {
 	switch {
 	case newest == nil && !isCollected:
 		return err
-	case h.backed: // no read could fail
+	case h.locks.backed: // no read could fail
 		return errOutdated
 	case isCollected || h.version == 0:
 		h.markOutdated()

@@ -66,10 +66,10 @@ type fileLocks struct {
 
 // handleLocks is what a handle records for its locks.
 type handleLocks struct {
-	hasLocked atomic.Bool // a lock was asked for through it
-	locking   int         // how many such requests are in progress; under inodeTable.mu
-	outdated  atomic.Bool // its lock has found a version that it cannot show (lock_overwritten.go)
-	backed    bool        // see SetBacked
+	asked    atomic.Bool // a lock was asked for through it
+	locking  int         // how many such requests are in progress; under inodeTable.mu
+	outdated atomic.Bool // its lock has found a version that it cannot show (lock_overwritten.go)
+	backed   bool        // see SetBacked
 }
 
 // lockWait is a request for a lock.
@@ -268,7 +268,7 @@ func (t *locks) attempt(ctx context.Context, w *lockWait, waits bool) (*obstacle
 	defer t.setWon(w.file, false)
 	isOnlyLock := !t.heldThrough(w.by)
 	if isOnlyLock {
-		w.by.outdated.Store(false)
+		w.by.locks.outdated.Store(false)
 	}
 	if w.by.file == nil {
 		if _, err := t.fs.fileFor(w.by); err != nil { // so that the file which it has to read catches up
@@ -429,7 +429,7 @@ func (t *locks) closed(h *Handle, c Caller, owner uint64) error {
 
 // released ends the locks of an open file description that has ended. Nobody waits for an error.
 func (t *locks) released(h *Handle) {
-	if !h.hasLocked.Load() {
+	if !h.locks.asked.Load() {
 		return
 	}
 	_ = t.unlock(h, 0, func() {
@@ -478,7 +478,7 @@ func (h *Handle) lockWait(l Lock) *lockWait {
 // file a second time.
 func (h *Handle) Lock(signal <-chan struct{}, l Lock, wait bool) error {
 	w := h.lockWait(l)
-	w.isFirst = !h.hasLocked.Swap(true)
+	w.isFirst = !h.locks.asked.Swap(true)
 	if !w.isFirst || !l.Flock || wait || !h.mayWrite() || h.file == nil {
 		return h.fs.locks.lock(signal, w, wait)
 	}
@@ -498,7 +498,7 @@ func (h *Handle) Unlock(l Lock) error {
 	if !t.has(w.file, w.kind, func(x fileLock) bool { return x.Owner == l.Owner }) {
 		return h.checkLocks()
 	}
-	h.hasLocked.Store(true)
+	h.locks.asked.Store(true)
 	return t.unlock(h, l.PID, func() { t.set(w.file, w.kind, w.file.locks[w.kind].without(w.Owner, w.Start, w.End)) })
 }
 
