@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/testing/memcluster"
@@ -151,6 +152,29 @@ func TestHolesCostNothing(t *testing.T) {
 		m.ok(m.Unlink(Caller{}, eggs.Root, "f"))
 		if n := m.retainedBytes(); n != pieces*piece {
 			t.Errorf("the removed file counts %d bytes, want %d", n, pieces*piece)
+		}
+	})
+}
+
+// TestOldVersionsAtProtocol32: nodes of 0.10 apply the same entries, so holes and the versions of one open count as
+// they do there.
+func TestOldVersionsAtProtocol32(t *testing.T) {
+	const size = 64 << 20
+	p := memcluster.Policy(0, 2)
+	runOnNodes(t, memcluster.Config{Protocol: 32}, client.Options{}, p, func(m *testFS) {
+		h := m.open("sparse", unix.O_WRONLY)
+		m.truncateTo(h, size)
+		m.closeFile(h)
+		m.ok(m.Unlink(Caller{}, eggs.Root, "sparse"))
+		if n := m.retainedBytes(); n != size {
+			t.Errorf("the removed file counts %d bytes, want %d", n, size)
+		}
+		m.putElsewhere("f", "old")
+		m.closeFile(m.syncTwice("f"))
+		versions, err := m.other.Versions(m.ctx, eggs.Root, "f")
+		m.ok(err)
+		if versions[0].Last || !versions[1].Last {
+			t.Errorf("the first fsync(2) does not count as a version: %+v", versions)
 		}
 	})
 }
