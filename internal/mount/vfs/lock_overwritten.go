@@ -191,6 +191,10 @@ func (f *file) adoptNewest(ctx context.Context, w *lockWait) error {
 	at, newest, err := f.findAdoptable(ctx, w.file)
 	// An empty file is filled under the node of its readers.
 	adopts := newest != nil && (f.body.Size() == 0 || f.fs.inodes.awaitLockers(f.inode, newest.ID, func() {}))
+	if adopts && f.state == torn { // a crashed holder of the lock has left it, and others have gone on without it
+		f.archiveUnfinished()
+		f.charge.Release()
+	}
 	if adopts {
 		writeOnce{f}.adopt(at, *newest)
 	}
@@ -208,11 +212,12 @@ func (f *file) adoptNewest(ctx context.Context, w *lockWait) error {
 func (f *file) findAdoptable(ctx context.Context, name *openName) (dentry, *client.Attr, error) {
 	at, gone := f.fs.inodes.nameOf(name)
 	isEmptyDraft := f.id == 0 && f.base.ID == 0 && f.body.Size() == 0 && !f.isExclusive() && f.replaced == 0
-	if gone || f.err != nil || f.info().ended || f.state.unpublished() && !isEmptyDraft {
+	hasChanges := f.state.unpublished() && !isEmptyDraft && f.state != torn
+	if gone || f.err != nil || f.info().ended || hasChanges {
 		return at, nil, nil
 	}
 	e, at, err := writeOnce{f}.findNewest(ctx, at)
-	isOther := err == nil && e.Attr != nil && e.Target != f.id && e.Target.Kind() == eggs.KindFile
+	isOther := err == nil && e.Attr != nil && e.Target != f.origin() && e.Target.Kind() == eggs.KindFile
 	if !isOther || !f.mayAdopt(e.Attr) {
 		return at, nil, err
 	}

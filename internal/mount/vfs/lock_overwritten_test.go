@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/mount/closing"
 )
 
 func (m *testFS) saveWhole(name, content string) {
@@ -166,5 +167,23 @@ func TestLockShowsContinuedFile(t *testing.T) {
 		a.writeAt(w, 0, "3")
 		a.closeFile(w)
 		b.reads(b.open("f", unix.O_RDONLY), "32")
+	})
+}
+
+// TestLockAfterCrashedHolder: what a killed program has left in a shared descriptor's file hides no later update.
+func TestLockAfterCrashedHolder(t *testing.T) {
+	runTwo(t, false, func(a, b *testFS) {
+		a.putElsewhere("f", "old")
+		killed, waiter := a.open("f", unix.O_RDWR), a.open("f", unix.O_RDWR)
+		a.truncateTo(killed, 0)
+		a.writeAt(killed, 0, "torn")
+		killed.file.io.Lock()
+		killed.file.on(closing.Crash)
+		killed.file.io.Unlock()
+		killed.Release()
+		b.saveWhole("f", "new")
+		a.tryLock(waiter, flock(1, true), nil)
+		a.reads(waiter, "new")
+		a.has("f", "new", "torn")
 	})
 }
