@@ -35,7 +35,7 @@ func TestLostFilesAreNamed(t *testing.T) {
 	scenario.Sh(t, `%s cd %s; exec 3>lock; flock 3; exec 4>result; echo computed >&4
 		eggs evict "$(eggs locks -o json /home | grep -m1 -oP '"client": "\K[^"]+')"`, eggs, l.Dir)
 	wait.Until(t, "the status names the file", func() bool {
-		out = scenario.Sh(t, "%s eggs status", eggs)
+		out = scenario.Sh(t, "%s eggs status | grep /home/result || :", eggs) // root also sees other tests' mounts
 		return len(commands(out)) > 0
 	})
 	got := scenario.Sh(t, "%s %s >/dev/null 2>&1; cat %s/result.unfinished-*", eggs, commands(out)[0], l.Dir)

@@ -190,11 +190,11 @@ func oddNames(l scenario.Login) {
 func checkpointsFillHome(l scenario.Login) {
 	l = l.Home(l.T, "/limited", "quota=10MiB", "stored=30MiB", "snapshot=7d")
 	l.OK(scenario.Owner,
-		"mkdir run; for i in {1..100}; do dd if=/dev/zero of=run/ckpt bs=1M count=8 status=none || :; done",
+		"mkdir run; for i in {1..100}; do yes | head -c 8M >run/ckpt || :; done",
 		"quota exceeded")
 	l.Home(l.T, "/neighbour").OK(scenario.Member, "head -c 8M /dev/zero >f")
 	// The fourth would not fit, so the third is not truncated.
-	l.OK(scenario.Owner, "head -c 8M /dev/zero | cmp - run/ckpt")
+	l.OK(scenario.Owner, "yes | head -c 8M | cmp - run/ckpt")
 	l.Await(`eggs du -s | grep -E ' 16 MiB +\.$'`)
 	l.OK(scenario.Owner, "eggs df", `DELETED.*\n.* \d\d MiB +quota of`)
 	l.OK(scenario.Owner, "eggs status", `of 30 MiB stored`,
