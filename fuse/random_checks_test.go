@@ -106,6 +106,9 @@ func (f *openFile) mayBeRefused() bool {
 	return !isPlainReplacement || f.foundEmpty || f.mayBeMixed || f.events[linksMidway] || f.events[unlocksMidway]
 }
 
+// wasRefusedAsNew reports whether a file may be a second writer's, which its mount shows until the last close.
+func (f *openFile) wasRefusedAsNew() bool { return f.foundEmpty && !f.changeable }
+
 // isEmpty reports whether a name has no published content.
 func (r *programRun) isEmpty(name string) bool {
 	e, err := r.api.Lookup(r.Context(), r.folder, name)
