@@ -56,13 +56,15 @@ func (t *inodeTable) move(f *file, to dentry) {
 
 // supersede tells the other open files of a name that f was published under it. mu is held.
 func (t *inodeTable) supersede(f *file) {
+	isRenamed := f.claim.Now().Intent == claim.Rename // so the others were opened after the rename
 	for _, x := range slices.Clone(t.files[f.at]) {
 		switch {
 		case x == f:
 		case x.lease.Exists() && !f.isChangeable() && !x.siblings.has(f.id): // see replacesOtherFile
 		case x.state.unpublished():
 			x.claim.FoundTaken()
-		case x.isChangeable(), f.base.ID != 0 && x.hasVersion(&f.base): // its next change finds out what has the name
+		case x.isChangeable(), isRenamed, f.base.ID != 0 && x.hasVersion(&f.base):
+			// Its next change finds out what has the name.
 		default:
 			t.unlink(x, claim.Unlinked)
 		}

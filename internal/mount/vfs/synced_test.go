@@ -282,3 +282,20 @@ func TestOverwriteFollowsLinkOfContinuedFile(t *testing.T) {
 		}
 	})
 }
+
+// TestIdleWriterOutlastsRename: the rename of an unpublished file takes effect at its close, so a program can still
+// open the old file after rename(2) has returned. On a local disk it would have the new one.
+func TestIdleWriterOutlastsRename(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		m.putElsewhere("f", "old")
+		renamed := m.open("tmp", unix.O_WRONLY)
+		m.writeAt(renamed, 0, "first")
+		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "f", 0))
+		idle := m.open("f", unix.O_RDWR)
+		m.closeFile(renamed)
+		m.truncateTo(idle, 0)
+		m.writeAt(idle, 0, "second")
+		m.closeFile(idle)
+		m.published("f", "second")
+	})
+}
