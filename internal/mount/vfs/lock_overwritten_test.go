@@ -129,26 +129,36 @@ func TestReaderKeyKeepsLockedVersion(t *testing.T) {
 	})
 }
 
-// TestUnlockSparesOthersCopy: one program's unlock does not show half of another's copy to the same name.
+// TestUnlockSparesOthersCopy: one program's unlock does not show half of another's copy to the same name, even if that
+// program had the lock earlier.
 func TestUnlockSparesOthersCopy(t *testing.T) {
-	runWriteOnce(t, func(m *testFS) {
-		m.procs = twoProcesses{}
-		m.putElsewhere("f", "old")
-		lock, l := m.open("f", unix.O_RDONLY), flock(1, true)
-		l.PID = 10
-		m.tryLock(lock, l, nil)
-		var h *Handle
-		for h == nil { // the first OPEN is refused
-			e, err := m.Lookup(m.ctx, Caller{PID: 20}, eggs.Root, "f")
-			m.ok(err)
-			if h, err = m.Open(m.ctx, Caller{PID: 20}, e.ID, toCopy); eggs.KindOf(err) != eggs.Stale {
+	for _, hadLock := range []bool{false, true} {
+		runWriteOnce(t, func(m *testFS) {
+			m.procs = twoProcesses{}
+			m.putElsewhere("f", "old")
+			lock, l, earlier := m.open("f", unix.O_RDONLY), flock(1, true), flock(2, true)
+			l.PID, earlier.PID = 10, 20
+			var h *Handle
+			for h == nil { // the first OPEN is refused
+				e, err := m.Lookup(m.ctx, Caller{PID: 20}, eggs.Root, "f")
 				m.ok(err)
+				if h, err = m.Open(m.ctx, Caller{PID: 20}, e.ID, toCopy); eggs.KindOf(err) != eggs.Stale {
+					m.ok(err)
+				}
 			}
-		}
-		m.ok(h.Write(Caller{PID: 20}, []byte("half"), 0, toCopy, false))
-		m.ok(lock.Unlock(l))
-		m.published("f", "old")
-	})
+			m.ok(h.Write(Caller{PID: 20}, []byte("one"), 0, toCopy, false))
+			want := "old"
+			if hadLock {
+				m.tryLock(h, earlier, nil)
+				m.ok(h.Unlock(earlier))
+				want = "one"
+			}
+			m.tryLock(lock, l, nil)
+			m.ok(h.Write(Caller{PID: 20}, []byte(" half"), 3, toCopy, false))
+			m.ok(lock.Unlock(l))
+			m.published("f", want)
+		})
+	}
 }
 
 // TestLockShowsContinuedFile: a file that is written after its fsync(2) keeps its node, so later opens must not find

@@ -41,6 +41,11 @@ func (t *locks) scopeOf(locked *openName, pid uint32) lockScope {
 	return s
 }
 
+// isHeldThrough reports whether a handle has a lock of the file, or had one at the unlock that is being settled.
+func (s lockScope) isHeldThrough(h *Handle) bool {
+	return slices.Contains(s.locked.share.handles, h) || s.locked.anyLock(func(x fileLock) bool { return x.by == h })
+}
+
 // ofHolders returns the scope in which a thread does not use the lock just because it has opened the file.
 func (s lockScope) ofHolders() lockScope {
 	s.threads, s.users = s.holders, map[uint32]bool{}
