@@ -63,17 +63,30 @@ func (t *inodeTable) beginLock(h *Handle) (end func()) {
 	return func() { count(-1) }
 }
 
+// noteReaderClosing follows a close(2) of a handle, and with false its RELEASE.
+func (h *Handle) noteReaderClosing(is bool) {
+	switch {
+	case h.mayWrite() || h.locks.closing.Swap(is) == is:
+	case is:
+		h.inode.closing.Add(1)
+	default:
+		h.inode.closing.Add(-1)
+	}
+}
+
 // endReader begins the release of a handle, which may have to wait for the caller of awaitLockers.
 func (t *inodeTable) endReader(h *Handle) {
 	if !h.mayWrite() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		h.inode.readers--
+		h.noteReaderClosing(false)
 	}
 }
 
 // awaitLockers reports whether all readers of a node are asking for a lock. It gives the others a moment to do so, or
-// to end, since RELEASE comes late. It waits only once for each newest version, and holds mu when it calls then.
+// to end, since RELEASE comes late. For readers that nobody has closed it waits only once for each newest version. It
+// holds mu when it calls then.
 func (t *inodeTable) awaitLockers(n *inode, newest eggs.InodeID, then func()) bool {
 	for ticks := 0; ; ticks++ {
 		t.mu.Lock()
@@ -84,7 +97,8 @@ func (t *inodeTable) awaitLockers(n *inode, newest eggs.InodeID, then func()) bo
 		if ticks == closeTicks {
 			n.declined = newest
 		}
-		givesUp := n.declined == newest
+		mayEnd := n.locking+int(n.closing.Load()) >= n.readers
+		givesUp := ticks == closeTicks || n.declined == newest && !mayEnd
 		t.mu.Unlock()
 		if allAsk || givesUp {
 			return allAsk

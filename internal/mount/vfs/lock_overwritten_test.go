@@ -197,3 +197,18 @@ func TestLockAfterCrashedHolder(t *testing.T) {
 		a.has("f", "new", "torn")
 	})
 }
+
+// TestLockAwaitsLateRelease: a reader that is closed keeps no version, even if its own lock has found another reader.
+func TestLockAwaitsLateRelease(t *testing.T) {
+	runTwo(t, false, func(a, b *testFS) {
+		a.saveWhole("f", "old")
+		first, second := a.open("f", unix.O_RDONLY), a.open("f", unix.O_RDONLY)
+		b.saveWhole("f", "new")
+		a.tryLock(first, flock(1, true), nil)
+		a.ok(first.Unlock(flock(1, true)))
+		a.ok(first.Flush(Caller{}, 0))
+		time.AfterFunc(3*closeTick, first.Release)
+		a.tryLock(second, flock(2, true), nil)
+		a.reads(second, "new")
+	})
+}
