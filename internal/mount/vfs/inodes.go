@@ -3,7 +3,6 @@ package vfs
 import (
 	"cmp"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"eggsfs/client"
@@ -43,7 +42,7 @@ type inode struct {
 	readers   int          // handles that cannot write
 	locking   int          // those of them that are asking for a lock
 	overwrite *lazyReader  // what they read instead of the write-once file that they have opened; may be nil
-	closing   atomic.Int32 // readers that have had a close(2), which may have been the last
+	closing   int          // readers that have had a close(2), which may have been the last
 	declined  eggs.InodeID // the last version that a reader without a lock has kept from being shown
 
 	finished    bool     // its open file began as a published write-once file with content

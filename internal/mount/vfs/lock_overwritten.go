@@ -63,14 +63,16 @@ func (t *inodeTable) beginLock(h *Handle) (end func()) {
 	return func() { count(-1) }
 }
 
-// noteReaderClosing follows a close(2) of a handle, and with false its RELEASE.
-func (h *Handle) noteReaderClosing(is bool) {
-	switch {
-	case h.mayWrite() || h.locks.closing.Swap(is) == is:
-	case is:
-		h.inode.closing.Add(1)
-	default:
-		h.inode.closing.Add(-1)
+// noteReaderClosed follows a close(2) of a handle.
+func (t *inodeTable) noteReaderClosed(h *Handle) {
+	if h.mayWrite() {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !h.locks.closing {
+		h.locks.closing = true
+		h.inode.closing++
 	}
 }
 
@@ -80,7 +82,9 @@ func (t *inodeTable) endReader(h *Handle) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		h.inode.readers--
-		h.noteReaderClosing(false)
+		if h.locks.closing {
+			h.inode.closing--
+		}
 	}
 }
 
@@ -97,7 +101,7 @@ func (t *inodeTable) awaitLockers(n *inode, newest eggs.InodeID, then func()) bo
 		if ticks == closeTicks {
 			n.declined = newest
 		}
-		mayEnd := n.locking+int(n.closing.Load()) >= n.readers
+		mayEnd := n.locking+n.closing >= n.readers
 		givesUp := ticks == closeTicks || n.declined == newest && !mayEnd
 		t.mu.Unlock()
 		if allAsk || givesUp {

@@ -69,7 +69,7 @@ type handleLocks struct {
 	asked    atomic.Bool // a lock was asked for through it
 	locking  int         // how many such requests are in progress; under inodeTable.mu
 	outdated atomic.Bool // its lock has found a version that it cannot show (lock_overwritten.go)
-	closing  atomic.Bool // it counts in inode.closing
+	closing  bool        // it counts in inode.closing; under inodeTable.mu
 	backed   bool        // see SetBacked
 }
 
