@@ -102,7 +102,8 @@ func (t *inodeTable) awaitLockers(n *inode, newest eggs.InodeID, then func()) bo
 			n.declined = newest
 		}
 		mayEnd := n.locking+n.closing >= n.readers
-		givesUp := ticks == closeTicks || n.declined == newest && !mayEnd
+		hasWaitedInVain := n.declined == newest && !mayEnd
+		givesUp := ticks == closeTicks || hasWaitedInVain
 		t.mu.Unlock()
 		if allAsk || givesUp {
 			return allAsk

@@ -181,7 +181,11 @@ func (t *locks) heldBefore(file *openName) bool {
 func (t *locks) heldOnNode(file *openName, node eggs.InodeID, won bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return file != nil && (won && file.won || file.anyLock(func(x fileLock) bool { return x.by.node == node }))
+	if file == nil {
+		return false
+	}
+	isJustWon := won && file.won
+	return isJustWon || file.anyLock(func(x fileLock) bool { return x.by.node == node })
 }
 
 // heldThrough reports whether a handle has a lock.

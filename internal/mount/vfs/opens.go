@@ -16,7 +16,8 @@ type opens struct {
 
 // changed records a change through a handle, which may be nil.
 func (o *opens) changed(h *Handle) {
-	o.shared = o.shared || o.handle != nil && o.handle != h
+	isOtherHandle := o.handle != nil && o.handle != h
+	o.shared = o.shared || isOtherHandle
 	o.handle = h
 	if h != nil && h.firstVersion != nil && *h.firstVersion != 0 {
 		o.last = h.firstVersion
