@@ -267,7 +267,8 @@ func (f writeOnce) adopt(at dentry, a client.Attr) {
 		t.unassign(f.inode)
 		f.first, f.inode.first = 0, 0
 	}
-	f.id, f.publishedBySync = a.ID, false
+	f.id = a.ID
+	f.publishedBySync.Store(false)
 	f.claim.On(claim.Join)
 	t.setState(f.file, next)
 	t.mu.Unlock()

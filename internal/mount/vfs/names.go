@@ -63,7 +63,7 @@ func (t *inodeTable) supersede(f *file) {
 		case x.lease.Exists() && !f.isChangeable() && !x.siblings.has(f.id): // see replacesOtherFile
 		case x.state.unpublished():
 			x.claim.FoundTaken()
-		case x.isChangeable(), isRenamed, f.base.ID != 0 && x.hasVersion(&f.base):
+		case x.isChangeable(), x.publishedBySync.Load(), isRenamed, f.base.ID != 0 && x.hasVersion(&f.base):
 			// Its next change finds out what has the name.
 		default:
 			t.unlink(x, claim.Unlinked)

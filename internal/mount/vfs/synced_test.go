@@ -299,3 +299,33 @@ func TestIdleWriterOutlastsRename(t *testing.T) {
 		m.published("f", "second")
 	})
 }
+
+// TestSyncedFileOutlastsUseOfOldName: after another mount has renamed a synced file, what this mount does with the old
+// name concerns another file.
+func TestSyncedFileOutlastsUseOfOldName(t *testing.T) {
+	rename := func(m *testFS, from, to string) {
+		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, from, eggs.Root, to, 0))
+	}
+	put := func(m *testFS, name string) { m.put(name, unix.O_WRONLY|unix.O_TRUNC, 0, "mine") }
+	for name, use := range map[string]func(*testFS){
+		"create":      func(m *testFS) { put(m, "log") },
+		"overwrite":   func(m *testFS) { m.putElsewhere("log", "new"); put(m, "log") },
+		"unlink":      func(m *testFS) { m.putElsewhere("log", "new"); m.ok(m.Unlink(Caller{}, eggs.Root, "log")) },
+		"rename":      func(m *testFS) { m.putElsewhere("log", "new"); rename(m, "log", "other") },
+		"rename over": func(m *testFS) { put(m, "other"); rename(m, "other", "log") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWriteOnce(t, func(m *testFS) {
+				h := m.open("log", toAppend)
+				m.append(h, "one ")
+				m.ok(h.Fsync())
+				m.ok(m.other.Rename(m.ctx, eggs.Root, "log", eggs.Root, "log.1", false))
+				time.Sleep(time.Minute) // until the mount has forgotten the name
+				use(m)
+				m.append(h, "two ")
+				m.ok(h.Fsync())
+				m.published("log.1", "one two ")
+			})
+		})
+	}
+}

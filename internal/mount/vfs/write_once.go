@@ -18,7 +18,7 @@ func (f writeOnce) onFirstChange(e closing.Event) error {
 	if f.isPlaceholder() {
 		return f.changePlaceholder(e)
 	}
-	f.publishedBySync = false
+	f.publishedBySync.Store(false)
 	base := f.currentAttr()
 	base.ID = f.id // and not the node
 	f.setBase(base)
@@ -94,8 +94,11 @@ func (f writeOnce) publishedVersion() (*client.Attr, error) {
 }
 
 func (f writeOnce) beforeRename() error {
-	if s := f.info(); !f.lease.Exists() || !s.HasName() || f.err != nil {
+	if !f.hasName() || f.err != nil {
 		return nil
+	}
+	if !f.lease.Exists() {
+		return f.followSynced(f.fs.ctx)
 	}
 	if err := f.endReservationIfTaken(f.fs.ctx); err != nil || f.isExclusive() {
 		return err
