@@ -8,7 +8,7 @@ func (s *steps) hardUnlink(op *wire.HardUnlink) (*wire.CdcReply, bool) {
 	_, no, ok := s.do(stageFirst, op.Dir, &wire.Verb{Verb: &wire.Verb_RemoveEdge{
 		RemoveEdge: &wire.RemoveEdge{
 			Dir: op.Dir, Name: op.Name, Time: op.Time, Target: op.Target, Removed: op.Removed, Clearance: op.Clearance,
-			LeaveMarker: op.LeaveMarker, Thinned: op.Thinned,
+			LeaveMarker: op.LeaveMarker, Thinned: op.Thinned, Purged: op.Purged,
 		},
 	}})
 	if !ok || no != nil {

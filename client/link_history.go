@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
@@ -113,9 +114,11 @@ func (c *Client) restoreCopy(ctx context.Context, dir eggs.InodeID, a *Attr, as 
 		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Special: a.Special,
 		IfAbsent: !replace, Unregistered: true, NoInherit: true,
 	}
-	if a.ID.Kind() == eggs.KindSymlink { // it replaces nothing, since that would not be atomic
-		_, err := c.Symlink(ctx, dir, as, a.Symlink, CreateOptions{UID: a.UID, GID: a.GID, Mtime: a.Mtime})
-		return err
+	if a.ID.Kind() == eggs.KindSymlink {
+		return c.createOver(ctx, dir, as, replace, func(name string) error {
+			_, err := c.Symlink(ctx, dir, name, a.Symlink, CreateOptions{UID: a.UID, GID: a.GID, Mtime: a.Mtime})
+			return err
+		})
 	}
 	o.Copy.NoAtime = true
 	w, err := c.CreateCopy(ctx, a, dir, as, o)
@@ -124,6 +127,25 @@ func (c *Client) restoreCopy(ctx context.Context, dir eggs.InodeID, a *Attr, as 
 	}
 	w.SetXattrs(fileattr.OfCopy(a.Xattrs, a.ID, a.ContentID(), fileattr.Inode(w.ID())))
 	_, err = w.Close(ctx)
+	return err
+}
+
+// createOver calls a function that creates an entry of dir under a free name. With replace, that is a temporary name,
+// and the entry then replaces the one that has the final name.
+func (c *Client) createOver(
+	ctx context.Context, dir eggs.InodeID, name string, replace bool, create func(name string) error,
+) error {
+	if !replace {
+		return create(name)
+	}
+	draft := undelete.DraftName(name)
+	err := create(draft)
+	if err == nil {
+		err = c.Rename(ctx, dir, draft, dir, name, false)
+	}
+	if err != nil {
+		_ = c.Unlink(context.WithoutCancel(ctx), dir, draft, 0) // it may not exist, and err is reported
+	}
 	return err
 }
 

@@ -162,8 +162,8 @@ func TestRestoreTreeOfLinks(t *testing.T) {
 		t.Fatalf("restored %v, failed %v", back, left)
 	}
 	wantFile(t, c, sub, "a", data, 0)
-	wantFile(t, c, sub, "b", "text", 0)
-	wantFile(t, c, far, "inside", "text", 0)
+	wantFile(t, c, sub, "b", "text", 2)
+	wantFile(t, c, far, "inside", "text", 2)
 	wantFile(t, c, eggs.Root, "outside", "later", 1)
 	if a := entry(t, c, sub, "c").Attr; a.Symlink != "target" || a.Links != 0 {
 		t.Errorf("the symlink is restored as %+v", a)

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/errkind"
@@ -26,11 +25,11 @@ func (c *Client) limitAccess(ctx context.Context, dir eggs.InodeID, v Version, a
 		return v, err
 	}
 	old := grantsOf(v.Attr)
+	if old.Within(grantsOf(&present)) {
+		return v, nil
+	}
 	mode, l := old.Intersect(grantsOf(&present))
 	mode &= present.Mode | 0o777 // the set-id bits
-	if ownMode, own := old.Intersect(old); mode == ownMode && slices.Equal(l, own) {
-		return v, nil // it grants no more
-	}
 	a := *v.Attr
 	a.Mode, a.Xattrs = mode, acl.With(a.Xattrs, acl.Access, l)
 	if v.Attr = &a; v.Shared { // its copy gets these attributes

@@ -13,19 +13,16 @@ import (
 	"eggsfs/internal/client/undelete"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/gate"
+	"eggsfs/internal/model/fileattr"
 )
 
-var (
-	errNameReused = eggs.E("", eggs.Exist, "another directory has the name now")
-	errCollected  = eggs.E("", eggs.NotExist, "it has been garbage-collected")
-)
+var errCollected = eggs.E("", eggs.NotExist, "it has been garbage-collected")
 
 // Restore links a version again. The shard verifies the content and links it in one step, so the garbage collector gets
-// it either before that or never. A file of another directory is copied, and shares its blocks.
+// it either before that or never. A file of another directory or with another name is copied, and shares its blocks.
 func (d *versionDir) Restore(ctx context.Context, e undelete.Entry) (res undelete.Result, err error) {
 	v, from := versionOf(e.Version), e.From.(*versionDir).id
 	d.lastWalk.Store(nil)
-	d.moved.expire(e.Attempt)
 	var present *Entry
 	mayBeTaken := e.Version.NameTaken || v.To == 0 || v.Name != e.Name || from != d.id || v.Target.IsDir()
 	if mayBeTaken && !d.isVirtual {
@@ -47,32 +44,61 @@ func (d *versionDir) Restore(ctx context.Context, e undelete.Entry) (res undelet
 	if res.WasThere, err = d.hasVersion(ctx, present, v); err != nil || res.WasThere {
 		return res, err
 	}
-	isInUse := v.To == 0 || !v.Owned && !v.Shared
+	isFree := v.To != 0 && v.Owned && from == d.id
+	v.Shared = v.Shared || !isFree
 	switch {
-	case from != d.id, isInUse && e.Copy:
-		v.Shared = true
-	case v.To == 0:
-		return res, undelete.ErrStillNamed
-	case isInUse:
-		if v, err = d.moved.owner(ctx, d.c, from, v); err != nil {
-			return res, err
-		}
-	}
-	if e.DryRun {
-		if present != nil && (!e.Replace || present.Target.IsDir() || v.Shared && v.Attr.Symlink != "") {
-			return res, eggs.Exist
-		}
+	case present != nil && !e.Replace:
+		return res, eggs.Exist
+	case present != nil && present.Target.IsDir():
+		return res, eggs.IsDir
+	case e.DryRun:
 		return res, nil
 	}
 	if err := d.loadPolicies(ctx); err != nil {
 		return res, failIn("Undelete", d.id, v.Name, err)
+	}
+	if first, ok := e.LinkTo.(restoredFile); ok {
+		res.IsLinked = d.link(ctx, first, e.Name, present) == nil // otherwise the copy meets any error that matters
+	}
+	if res.IsLinked {
+		return res, nil
 	}
 	if e.Replace {
 		if v, err = d.c.limitAccess(ctx, d.id, v, e.Name); err != nil {
 			return res, err
 		}
 	}
+	res.File = restoredFile{d.id, e.Name, v.Attr}
 	return res, d.c.Undelete(ctx, d.id, v, e.Name, e.Replace)
+}
+
+// restoredFile is an undelete.Result.File.
+type restoredFile struct {
+	dir  eggs.InodeID
+	name string
+	like *Attr // of its version
+}
+
+// link makes a name a hard link of a restored file. replaced has the name now, or is nil. It fails with Kind Conflict if
+// the file has changed since, or grants more than the replaced one.
+func (d *versionDir) link(ctx context.Context, to restoredFile, name string, replaced *Entry) error {
+	first, err := d.c.direct.lookup(ctx, to.dir, to.name)
+	if err != nil {
+		return err
+	}
+	if !looksAlike(first.Attr, to.like) {
+		return eggs.Conflict
+	}
+	if replaced != nil && replaced.Target.Kind() == eggs.KindFile {
+		a, err := d.c.direct.stat(ctx, replaced.Target)
+		if err != nil || !grantsOf(first.Attr).Within(grantsOf(&a)) {
+			return cmp.Or[error](err, eggs.Conflict)
+		}
+	}
+	return d.c.createOver(ctx, d.id, name, replaced != nil, func(name string) error {
+		_, err := d.c.Link(ctx, to.dir, to.name, d.id, name)
+		return err
+	})
 }
 
 // loadPolicies caches the directory's policies, which each new entry needs for its quotas. Concurrent callers share the
@@ -92,7 +118,7 @@ func (d *versionDir) hasVersion(ctx context.Context, present *Entry, v Version) 
 	}
 	a, err := d.c.direct.stat(ctx, present.Target)
 	isAlike := looksAlike(&a, v.Attr) && a.Symlink == v.Attr.Symlink && a.Special == v.Attr.Special
-	if err != nil || !d.copies || !isAlike {
+	if err != nil || !isAlike {
 		return false, errkind.IgnoreNotExist(err)
 	}
 	if a.ID.Kind() != eggs.KindFile {
@@ -121,23 +147,16 @@ func (d *versionDir) restoreDir(ctx context.Context, e undelete.Entry, from eggs
 ) {
 	v := versionOf(e.Version)
 	switch {
-	case present != nil && present.Target == v.Target:
-		return undelete.Result{WasThere: true, Dir: d.Dir(v.Target)}, nil
-	case present != nil && (!present.Target.IsDir() || v.Name != e.Name):
-		return res, eggs.Exist
-	case v.To == 0:
-		return res, undelete.ErrStillNamed
-	case present != nil && !d.copies:
-		if holds, err := d.c.keepsVersions(ctx, v); err != nil || holds || !v.Removed() {
-			return res, cmp.Or[error](err, errNameReused)
-		}
-		fallthrough // an empty one exists, as it did then
-	case present != nil && v.Removed():
+	case present != nil && present.Target.IsDir():
 		return undelete.Result{WasThere: true, Dir: d.Dir(present.Target)}, nil
-	case !v.Removed():
+	case present != nil:
+		return res, eggs.Exist
+	case v.Attr != nil && !v.Removed() && v.Attr.IsVolume(): // its files cannot be shared with another volume
 		return res, d.moved.errorOf(ctx, d.c, from, v)
 	case e.DryRun:
 		return undelete.Result{Dir: &versionDir{versionTree: d.versionTree, id: v.Target, isVirtual: true}}, nil
+	case v.To == 0 || !v.Removed():
+		return d.copyDir(ctx, v.Target, e.Name)
 	}
 	id := v.Target
 	if v.Attr != nil {
@@ -158,50 +177,38 @@ func (d *versionDir) restoreDir(ctx context.Context, e undelete.Entry, from eggs
 	return undelete.Result{Dir: d.Dir(id)}, nil
 }
 
-// movedVersions finds the versions that have other names now. It remembers the directory that was searched last.
-type movedVersions struct {
-	mu       gate.Mutex // is held during a search, so that concurrent callers share it
-	attempt  int
-	owners   map[eggs.InodeID]Version // by inode: the last deleted versions in ownersOf
-	ownersOf eggs.InodeID
-	paths    map[eggs.InodeID]string // of the entries of pathsIn
-	pathsIn  eggs.InodeID
-}
-
-// expire forgets what is known from another undelete.Entry.Attempt.
-func (m *movedVersions) expire(attempt int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if attempt != m.attempt {
-		m.attempt = attempt
-		m.ownersOf, m.owners = 0, nil
-		m.pathsIn, m.paths = 0, nil
+// copyDir creates an empty directory with the owner, attributes and policies of one that has another path now.
+func (d *versionDir) copyDir(ctx context.Context, source eggs.InodeID, name string) (res undelete.Result, err error) {
+	like, err := d.c.direct.stat(ctx, source)
+	if err != nil {
+		return res, err
 	}
-}
-
-// owner finds the version that owns the content of one that was renamed or restored, and then deleted under its new
-// name. So rotated log files are restored under their earlier names.
-func (m *movedVersions) owner(ctx context.Context, c *Client, dir eggs.InodeID, v Version) (Version, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.ownersOf != dir {
-		m.ownersOf, m.owners = dir, map[eggs.InodeID]Version{}
-		if err := c.Past(ctx, dir, func(versions []Version) error {
-			for _, o := range versions {
-				if o.To != 0 && o.Owned {
-					m.owners[o.Target] = o
-				}
-			}
-			return nil
-		}); err != nil {
-			return v, err
+	a, err := d.c.Mkdir(ctx, d.id, name, CreateOptions{Mode: like.Mode, UID: like.UID, GID: like.GID, NoInherit: true})
+	if err != nil {
+		return res, err
+	}
+	for name, value := range fileattr.OfCopy(like.Xattrs, like.ID, like.ID, fileattr.Inode(a.ID)) {
+		if err := d.c.SetXattr(ctx, a.ID, name, value, false, false); err != nil {
+			return res, err
 		}
 	}
-	o, ok := m.owners[v.Target]
-	if !ok {
-		return v, m.errorOfLocked(ctx, c, dir, v)
+	if like.Policies.SizeVT() > 0 {
+		err = d.c.SetPolicy(ctx, a.ID, like.Policies, 0)
 	}
-	return o, nil
+	if eggs.KindOf(err) == eggs.Permission { // some tags need the cluster key
+		res.Lacks, err = "its policies", nil
+	}
+	if err == nil {
+		res.Dir = d.Dir(a.ID)
+	}
+	return res, err
+}
+
+// movedVersions finds the versions that have other names now. It remembers the directory that was searched last.
+type movedVersions struct {
+	mu      gate.Mutex              // is held during a search, so that concurrent callers share it
+	paths   map[eggs.InodeID]string // of the entries of pathsIn
+	pathsIn eggs.InodeID
 }
 
 // errorOf returns the error of a version that was moved instead of removed. It names the new path if that is known; a
@@ -209,11 +216,6 @@ func (m *movedVersions) owner(ctx context.Context, c *Client, dir eggs.InodeID, 
 func (m *movedVersions) errorOf(ctx context.Context, c *Client, dir eggs.InodeID, v Version) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.errorOfLocked(ctx, c, dir, v)
-}
-
-// errorOfLocked is errorOf with mu held.
-func (m *movedVersions) errorOfLocked(ctx context.Context, c *Client, dir eggs.InodeID, v Version) error {
 	in := dir
 	if v.Attr != nil && v.Target.IsDir() {
 		in = v.Attr.Owner

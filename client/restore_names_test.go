@@ -129,26 +129,12 @@ func TestRestoreFromEarlierDirectory(t *testing.T) {
 		removeAll(t, c, eggs.Root, "top")
 		mkdir(t, c, eggs.Root, "top")
 		removeAll(t, c, eggs.Root, "top")
-		as := ""
 		if again { // a removed one that was restored
 			must(t, c.Restore(bg, "/top", client.Restore{}))
-			err := c.Restore(bg, "/top/f", client.Restore{})
-			wantKind(t, err, eggs.Exist)
-			as = "old"
 		}
-		for _, dry := range []bool{true, false} {
-			r := client.Restore{DryRun: dry}
-			at := "/top/f"
-			if again {
-				r.As, r.Recursive, at = as, true, "/top"
-			}
-			if err := c.Restore(bg, at, r); err != nil {
-				t.Errorf("again %v, dry run %v: %v", again, dry, err)
-			}
-		}
-		if _, err := c.Walk(bg, map[bool]string{false: "/top/f", true: "/old/f"}[again]); err != nil {
-			t.Error(err)
-		}
+		must(t, c.Restore(bg, "/top/f", client.Restore{DryRun: true}))
+		must(t, c.Restore(bg, "/top/f", client.Restore{}))
+		wantTree(t, c, eggs.Root, "top/\ntop/f=x")
 	}
 }
 
@@ -169,23 +155,25 @@ func TestRestoreEmptyRecreated(t *testing.T) {
 	}
 }
 
-// TestRestoreAsLive: --as is for what has lost its name. A file or directory that still has one is not reported as
-// restored under another name, and nothing is restored into it.
+// TestRestoreAsLive: a directory that still has its name gets another one only as the copy of a time.
 func TestRestoreAsLive(t *testing.T) {
 	_, c := newCluster(t, memcluster.Config{})
-	top := mkdir(t, c, eggs.Root, "top")
-	id := put(t, c, top, "f", []byte("x"))
+	top, err := c.Mkdir(bg, eggs.Root, "top", client.CreateOptions{Mode: 0o750, UID: 7, GID: 8})
+	must(t, err)
+	must(t, c.SetPolicy(bg, top.ID, &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}, 0))
+	must(t, c.SetXattr(bg, top.ID, "user.x", []byte("1"), false, false))
+	id := put(t, c, top.ID, "f", []byte("x"))
 	at := moment()
-	must(t, c.Unlink(bg, top, "f", id))
-	before := tree(t, c, eggs.Root, "")
-	for _, at := range []eggs.Time{0, at} {
-		err := c.Restore(bg, "/top", client.Restore{Recursive: true, As: "old", At: at})
-		if eggs.KindOf(err) != eggs.Conflict {
-			t.Error(err)
-		}
-		if after := tree(t, c, eggs.Root, ""); after != before {
-			t.Errorf("there is\n%s", after)
-		}
+	must(t, c.Unlink(bg, top.ID, "f", id))
+	wantKind(t, c.Restore(bg, "/top", client.Restore{Recursive: true, As: "old"}), eggs.Conflict)
+	wantTree(t, c, eggs.Root, "top/")
+	must(t, c.Restore(bg, "/top", client.Restore{Recursive: true, As: "old", At: at}))
+	wantTree(t, c, eggs.Root, "old/\nold/f=x\ntop/")
+	a, err := c.FreshStat(bg, entry(t, c, eggs.Root, "old").Target)
+	must(t, err)
+	hasOwner := a.Mode == 0o750 && a.UID == 7 && a.GID == 8
+	if !hasOwner || !a.Policies.GetFiles().GetChangeable() || string(a.Xattrs["user.x"]) != "1" {
+		t.Errorf("the copy is %+v", a)
 	}
 }
 
@@ -238,8 +226,12 @@ func TestRestoreBusyName(t *testing.T) {
 			put(t, c, eggs.Root, "s", []byte("2"))
 			removeAll(t, c, eggs.Root, "s")
 		}
-		cycles(t, c, "s", 0, 5200)
-		back, left := restore(t, c, "/", client.Restore{Recursive: true})
+		cycles(t, c, "s", 0, 5199)
+		_, err := c.Shard(bg, eggs.Root.Shard(), symlink("s", "5199"))
+		must(t, err)
+		at := moment()
+		removeAll(t, c, eggs.Root, "s")
+		back, left := restore(t, c, "/", client.Restore{Recursive: true, At: at})
 		e, err := c.Lookup(bg, eggs.Root, "s")
 		if err != nil {
 			t.Errorf("odd %v: s is not back: %v; back %v, left %v", odd, err, back, left)

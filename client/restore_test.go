@@ -122,8 +122,9 @@ func TestRestoreFile(t *testing.T) {
 	wantKind(t, c.Restore(bg, "/f/x", client.Restore{}), eggs.NotDir)
 	restore(t, c, "/f", client.Restore{As: "f.old"})
 	wantTree(t, c, eggs.Root, "f.old=old\nf=new")
-	// It lives as f.old: it can't be restored twice.
-	wantKind(t, c.Restore(bg, "/f", client.Restore{At: before, Replace: true}), eggs.Conflict)
+	restore(t, c, "/f", client.Restore{At: before, As: "copy"}) // it is in use as f.old
+	wantTree(t, c, eggs.Root, "copy=old\nf.old=old\nf=new")
+	removeAll(t, c, eggs.Root, "copy")
 	removeAll(t, c, eggs.Root, "f")
 	if back, _ := restore(t, c, "/f", client.Restore{DryRun: true}); len(back) != 1 {
 		t.Fatalf("would restore %v", back)
@@ -200,7 +201,7 @@ func TestRestoreBelowRemoved(t *testing.T) {
 }
 
 // TestRestoreRollsBack: with a time and Replace, a tree's files are what they were then. What was not there then stays.
-// What lives elsewhere now is left there and reported.
+// What lives elsewhere now is left there, and copied.
 func TestRestoreRollsBack(t *testing.T) {
 	_, c := newCluster(t, memcluster.Config{})
 	put(t, c, eggs.Root, "same", []byte("same"))
@@ -211,14 +212,15 @@ func TestRestoreRollsBack(t *testing.T) {
 	put(t, c, eggs.Root, "new", []byte("new"))
 	must(t, c.Rename(bg, eggs.Root, "moved", eggs.Root, "away", false))
 	_, left := restore(t, c, "/", client.Restore{At: at, Recursive: true})
-	if len(left) != 2 || left["/changed"] != eggs.Exist || left["/moved"] != eggs.Conflict {
+	if len(left) != 1 || left["/changed"] != eggs.Exist {
 		t.Fatalf("left %v", left)
 	}
+	wantKind(t, c.Restore(bg, "/", client.Restore{At: at, Recursive: true}), eggs.Exist) // there is no Each to tell
 	back, left := restore(t, c, "/", client.Restore{At: at, Recursive: true, Replace: true})
-	if fmt.Sprint(back) != "[/changed]" || len(left) != 1 {
+	if fmt.Sprint(back) != "[/changed]" || len(left) != 0 {
 		t.Fatalf("restored %v, left %v", back, left)
 	}
-	wantTree(t, c, eggs.Root, "away=moved\nchanged=before\nnew=new\nsame=same")
+	wantTree(t, c, eggs.Root, "away=moved\nchanged=before\nmoved=moved\nnew=new\nsame=same")
 }
 
 // TestRestoreRenamed: what was renamed since, and deleted under its new name, is restored under the old one.

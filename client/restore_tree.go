@@ -18,9 +18,6 @@ import (
 // versionTree is the undelete.Tree of a key. Its paths are absolute ones in the cluster.
 type versionTree struct {
 	c *Client
-	// copies allows restoring the entries of a removed directory into the one that has its name now. Without it that
-	// fails with errNameReused.
-	copies bool
 	// lastWalk is that of the last call of Existing, or nil after a change. A search for old versions asks for each
 	// ancestor of a path in turn, which would otherwise cost requests in the square of its depth.
 	lastWalk atomic.Pointer[recordedWalk]
@@ -87,9 +84,9 @@ func (t *versionTree) Existing(ctx context.Context, path string) (undelete.Dir, 
 
 func (t *versionTree) Dir(id eggs.InodeID) undelete.Dir { return &versionDir{versionTree: t, id: id} }
 
-// IsFatal lets the command line name each entry that exceeds a quota. Restore ends at the first, as it always has.
+// IsFatal reports false for a quota, which other entries may not meet.
 func (t *versionTree) IsFatal(err error) bool {
-	return fatal(err) != nil && (!t.copies || eggs.KindOf(err) != eggs.Quota)
+	return fatal(err) != nil && eggs.KindOf(err) != eggs.Quota
 }
 
 // fatal returns err if it would affect other names too, and otherwise nil.
@@ -141,76 +138,21 @@ func (d *versionDir) History(ctx context.Context, f func([]undelete.Version) err
 	return 0, errkind.IgnoreNotExist(err)
 }
 
-// EntriesAt also lists the subdirectories that were not there at that time, since they may have been moved.
-func (d *versionDir) EntriesAt(ctx context.Context, at eggs.Time, f func(undelete.Version) error) error {
-	var subdirs []Entry
-	links := map[string]bool{} // a linked file can change without an edge of its name
-	for e, err := range Entries(ctx, d.c, d.id) {
-		if errkind.IgnoreNotExist(err) != nil { // otherwise it is removed
-			return err
-		}
-		if e.Target.IsDir() {
-			subdirs = append(subdirs, e)
-		} else if e.Anchor != 0 {
-			links[e.Name] = true
-		}
+// EntriesAt lists the unchanged files only for another directory.
+func (d *versionDir) EntriesAt(ctx context.Context, at eggs.Time, into undelete.Dir, f func(undelete.Version) error) (
+	isComplete bool, err error,
+) {
+	target := into.(*versionDir)
+	l := &pastListing{versionDir: d, at: at, isCopy: target.id != d.id || target.isVirtual, visit: f}
+	if err := l.list(ctx); errkind.IgnoreNotExist(err) != nil { // otherwise it has been collected
+		return false, err
 	}
-	err := d.c.Past(ctx, d.id, func(edges []Version) error {
-		delete(links, edges[0].Name)
-		return d.visitAt(ctx, edges, at, f)
-	})
-	if errkind.IgnoreNotExist(err) != nil {
-		return err
+	err = CheckComplete(ctx, d.c.At(at), d.id) // last, since versions may expire meanwhile
+	if errors.As(err, new(history.IncompleteError)) {
+		return false, nil
 	}
-	for name := range links {
-		edges, err := d.c.edgesSince(ctx, d.id, name, at)
-		if err == nil {
-			err = d.visitAt(ctx, edges, at, f)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	for _, e := range subdirs {
-		if err := f(listedVersions([]Version{{Name: e.Name, Target: e.Target}}, true)[0]); err != nil {
-			return err
-		}
-	}
-	return nil
+	return err == nil, err
 }
-
-// visitAt calls f with the version that a name with some edges had at a time, unless it still has that.
-func (d *versionDir) visitAt(
-	ctx context.Context, edges []Version, at eggs.Time, f func(undelete.Version) error,
-) error {
-	find := func(versions []Version) (undelete.Version, bool) {
-		for item, v := range ItemsOf(versions, true) {
-			if !v.Unfinished() && item.IsOf(at) {
-				return undelete.Version{Item: item, Own: v}, true
-			}
-		}
-		return undelete.Version{}, false
-	}
-	v, ok := find(edges)
-	if link := versionOf(v); ok && link.Anchor != 0 {
-		var err error
-		if edges, err = d.c.withLinkedVersions(ctx, edges, at); err != nil {
-			return err
-		}
-		if then, ok := find(edges); ok {
-			v = then
-		} else { // the content of that time has been collected
-			v.Own = &Version{Name: link.Name, Target: link.Target, Anchor: link.Anchor, To: at + 1, Shared: true}
-		}
-	}
-	if !ok || isNow(edges[len(edges)-1], versionOf(v)) {
-		return nil
-	}
-	return f(v)
-}
-
-// isNow reports whether a name whose last version is last has the target of v.
-func isNow(last, v Version) bool { return last.To == 0 && last.Target == v.Target && !v.Shared }
 
 func (d *versionDir) Enter(v undelete.Version, _ eggs.Time) undelete.Dir { return d.Dir(v.Target) }
 
@@ -249,21 +191,5 @@ func (d *versionDir) Subdir(ctx context.Context, name string) (undelete.Dir, err
 
 func (*versionDir) Close(context.Context) error { return nil }
 
-// keepsVersions reports whether a removed directory has retained versions.
-func (c *Client) keepsVersions(ctx context.Context, v Version) (some bool, err error) {
-	if v.Attr == nil {
-		return false, nil
-	}
-	enough := errors.New("there is one")
-	err = c.Past(ctx, v.Target, func([]Version) error {
-		some = true
-		return enough
-	})
-	if some || errors.Is(err, eggs.NotExist) {
-		err = nil
-	}
-	return some, err
-}
-
 // VersionTree returns the tree in which to list and restore old versions. The Own of those is a *Version.
-func (c *Client) VersionTree() undelete.ClusterTree { return &versionTree{c: c, copies: true} }
+func (c *Client) VersionTree() undelete.ClusterTree { return &versionTree{c: c} }

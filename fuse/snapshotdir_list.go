@@ -80,7 +80,7 @@ func (l *snapshotListing) timesAndSnapshots(ctx context.Context) (all []snapshot
 			err = client.CheckComplete(ctx, n.tree, dir)
 		}
 		if errors.As(err, new(history.IncompleteError)) {
-			break
+			continue
 		}
 		if err != nil {
 			return nil, err

@@ -88,7 +88,7 @@ func TestSnapshotOfExpiredTime(t *testing.T) {
 	_, err = os.ReadDir(r.path(then))
 	r.errno("the listing", err, syscall.EIO)
 	refused := r.m.fs.users.refusals.Of(uint32(os.Getuid()))
-	if len(refused) != 1 || !strings.Contains(refused[0].Cause, "the earliest time that can be listed is 2") {
+	if len(refused) != 1 || !strings.Contains(refused[0].Cause, "the next time that can be listed is 2") {
 		t.Errorf("the status has the refusals %+v, want one that names a time", refused)
 	}
 	for run, want := range map[string]string{

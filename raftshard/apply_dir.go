@@ -256,7 +256,7 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 
 // isUnused reports whether a directory has never had an entry, so that nothing else inherits its policies.
 func (d *DirectoryRecord) isUnused() bool {
-	return d.Entries == 0 && d.Snapshots == 0 && d.ExpiredUntil == 0 && d.ErasedUntil == 0
+	return d.Entries == 0 && d.Snapshots == 0 && d.lastExpiry() == 0 && d.ErasedUntil == 0
 }
 
 // knowsHomes reports whether all replicas know the policy shards: see knowsVersions.

@@ -1,15 +1,17 @@
 package raftshard
 
 import (
+	"cmp"
 	"encoding/binary"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 
-// A directory records the latest end of a version that has expired, by its retention or by a purge. Clients refuse to
-// list an earlier time (docs/adr/0085).
+// A directory records the interval in which its expired versions existed, and that of its purged ones. Clients refuse
+// to list a time in either (docs/adr/0085).
 
 // alwaysRecorded is the wire.Entries.RecordedSince of a listing from which no removal can be missing unrecorded.
 const alwaysRecorded = 1
@@ -18,6 +20,7 @@ const alwaysRecorded = 1
 type edgeRemoval interface {
 	GetLeaveMarker() bool
 	GetThinned() bool
+	GetPurged() bool
 }
 
 // noteExpired precedes the removal of the snapshot edge s of time t. A thinned version does not count, and neither does
@@ -31,8 +34,28 @@ func (a *apply) noteExpired(p *dirEntry, t eggs.Time, s *SnapshotRecord, v edgeR
 	if next == nil {
 		ended = eggs.Time(a.edge(p).GetTime())
 	}
-	p.rec.ExpiredUntil = max(p.rec.ExpiredUntil, int64(ended))
+	switch d := p.rec; {
+	case a.version() < wire.ExpiryIntervalVersion:
+		d.ExpiredUntil = max(d.ExpiredUntil, int64(ended))
+	case v.GetPurged():
+		d.PurgedStart = min(cmp.Or(d.PurgedStart, int64(t)), int64(t))
+		d.PurgedEnd = max(d.PurgedEnd, int64(ended))
+	default:
+		d.ExpiredStart = min(cmp.Or(d.ExpiredStart, int64(t)), int64(t))
+		d.ExpiredEnd = max(d.ExpiredEnd, int64(ended))
+	}
 	a.dirs.touch(a.tx, p.dir)
+}
+
+// lastExpiry returns the latest end of a version that has expired or was purged, or 0.
+func (d *DirectoryRecord) lastExpiry() int64 { return max(d.ExpiredUntil, d.ExpiredEnd, d.PurgedEnd) }
+
+// incompleteTimes returns the wire.Entries.Incomplete of a directory.
+func (d *DirectoryRecord) incompleteTimes() []*wire.Interval {
+	all := []*wire.Interval{
+		{End: d.ExpiredUntil}, {Start: d.ExpiredStart, End: d.ExpiredEnd}, {Start: d.PurgedStart, End: d.PurgedEnd},
+	}
+	return slices.DeleteFunc(all, func(i *wire.Interval) bool { return i.End == 0 })
 }
 
 // lastPossibleRemoval returns the time of the shard's last entry. That does not count if it has had neither a file nor

@@ -84,7 +84,8 @@
 // names, but never shows those of another time. An edge that does not own its target says nothing about the target's
 // present state: it has moved, was undeleted, or is a removed directory.
 //
-// Since version 32 a directory records the latest end of a version that has expired (apply_expired.go, docs/adr/0085).
+// Since version 32 a directory records the latest end of a version that has expired, and since version 33 the intervals
+// of its expired and its purged versions instead (apply_expired.go, docs/adr/0085).
 // The listing of a time has that, and the time since which the shard records it.
 //
 // A removed directory knows the edge by which it was removed, and inherits policies from the directory that has this

@@ -72,7 +72,8 @@ func (a *query) readDirAt(v *wire.ReadDir) error {
 		l.current(v.After + 1)
 	}
 	out := &wire.Entries{Entries: l.merge(), Owner: d.Owner, Next: l.through, End: l.through == math.MaxUint64}
-	out.ExpiredUntil, out.RecordedSince = d.ExpiredUntil, expiryRecordedSince(a.r, d, v.At)
+	out.ExpiredUntil, out.Incomplete = d.lastExpiry(), d.incompleteTimes()
+	out.RecordedSince = expiryRecordedSince(a.r, d, v.At)
 	if v.Attrs {
 		n := len(out.Entries)
 		a.fillAttrs(out)

@@ -86,11 +86,18 @@ type DirectoryRecord struct {
 	RetainedIn    uint64   `protobuf:"fixed64,47,opt,name=retained_in,json=retainedIn,proto3" json:"retained_in,omitempty"`         // the directory in whose wire.RetainedSum these two count; 0: none
 	EarlierAccess [][]byte `protobuf:"bytes,48,rep,name=earlier_access,json=earlierAccess,proto3" json:"earlier_access,omitempty"`  // wire.EarlierAccess, oldest first
 	// Since protocol version 29.
-	MaxHistory    uint64 `protobuf:"varint,49,opt,name=max_history,json=maxHistory,proto3" json:"max_history,omitempty"`        // as in wire.HistoryPolicy
-	ErasedUntil   int64  `protobuf:"fixed64,50,opt,name=erased_until,json=erasedUntil,proto3" json:"erased_until,omitempty"`    // as in wire.Attr
-	NearLimit     bool   `protobuf:"varint,51,opt,name=near_limit,json=nearLimit,proto3" json:"near_limit,omitempty"`           // it is in the index of such directories: see wire.Dirs
-	HasHomes      bool   `protobuf:"varint,52,opt,name=has_homes,json=hasHomes,proto3" json:"has_homes,omitempty"`              // as in wire.ShardsPolicy. Since protocol version 30
-	ExpiredUntil  int64  `protobuf:"fixed64,53,opt,name=expired_until,json=expiredUntil,proto3" json:"expired_until,omitempty"` // as in wire.Entries. Since protocol version 32
+	MaxHistory  uint64 `protobuf:"varint,49,opt,name=max_history,json=maxHistory,proto3" json:"max_history,omitempty"`     // as in wire.HistoryPolicy
+	ErasedUntil int64  `protobuf:"fixed64,50,opt,name=erased_until,json=erasedUntil,proto3" json:"erased_until,omitempty"` // as in wire.Attr
+	NearLimit   bool   `protobuf:"varint,51,opt,name=near_limit,json=nearLimit,proto3" json:"near_limit,omitempty"`        // it is in the index of such directories: see wire.Dirs
+	HasHomes    bool   `protobuf:"varint,52,opt,name=has_homes,json=hasHomes,proto3" json:"has_homes,omitempty"`           // as in wire.ShardsPolicy. Since protocol version 30
+	// The latest end of a version that was removed under protocol version 32, which recorded no start.
+	ExpiredUntil int64 `protobuf:"fixed64,53,opt,name=expired_until,json=expiredUntil,proto3" json:"expired_until,omitempty"`
+	// The earliest start and the latest end of the versions that have expired, and of those that were purged. Since
+	// protocol version 33.
+	ExpiredStart  int64 `protobuf:"fixed64,54,opt,name=expired_start,json=expiredStart,proto3" json:"expired_start,omitempty"`
+	ExpiredEnd    int64 `protobuf:"fixed64,55,opt,name=expired_end,json=expiredEnd,proto3" json:"expired_end,omitempty"`
+	PurgedStart   int64 `protobuf:"fixed64,56,opt,name=purged_start,json=purgedStart,proto3" json:"purged_start,omitempty"`
+	PurgedEnd     int64 `protobuf:"fixed64,57,opt,name=purged_end,json=purgedEnd,proto3" json:"purged_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -485,6 +492,34 @@ func (x *DirectoryRecord) GetHasHomes() bool {
 func (x *DirectoryRecord) GetExpiredUntil() int64 {
 	if x != nil {
 		return x.ExpiredUntil
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetExpiredStart() int64 {
+	if x != nil {
+		return x.ExpiredStart
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetExpiredEnd() int64 {
+	if x != nil {
+		return x.ExpiredEnd
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetPurgedStart() int64 {
+	if x != nil {
+		return x.PurgedStart
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetPurgedEnd() int64 {
+	if x != nil {
+		return x.PurgedEnd
 	}
 	return 0
 }
@@ -2356,7 +2391,7 @@ var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xf5\v\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xfd\f\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2417,7 +2452,13 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
 	"near_limit\x183 \x01(\bR\tnearLimit\x12\x1b\n" +
 	"\thas_homes\x184 \x01(\bR\bhasHomes\x12#\n" +
-	"\rexpired_until\x185 \x01(\x10R\fexpiredUntilJ\x04\b\n" +
+	"\rexpired_until\x185 \x01(\x10R\fexpiredUntil\x12#\n" +
+	"\rexpired_start\x186 \x01(\x10R\fexpiredStart\x12\x1f\n" +
+	"\vexpired_end\x187 \x01(\x10R\n" +
+	"expiredEnd\x12!\n" +
+	"\fpurged_start\x188 \x01(\x10R\vpurgedStart\x12\x1d\n" +
+	"\n" +
+	"purged_end\x189 \x01(\x10R\tpurgedEndJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +

@@ -49,6 +49,38 @@ func (m *DirectoryRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.PurgedEnd != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.PurgedEnd))
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xc9
+	}
+	if m.PurgedStart != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.PurgedStart))
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xc1
+	}
+	if m.ExpiredEnd != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.ExpiredEnd))
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xb9
+	}
+	if m.ExpiredStart != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.ExpiredStart))
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0xb1
+	}
 	if m.ExpiredUntil != 0 {
 		i -= 8
 		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.ExpiredUntil))
@@ -2253,6 +2285,18 @@ func (m *DirectoryRecord) SizeVT() (n int) {
 	if m.ExpiredUntil != 0 {
 		n += 10
 	}
+	if m.ExpiredStart != 0 {
+		n += 10
+	}
+	if m.ExpiredEnd != 0 {
+		n += 10
+	}
+	if m.PurgedStart != 0 {
+		n += 10
+	}
+	if m.PurgedEnd != 0 {
+		n += 10
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3859,6 +3903,46 @@ func (m *DirectoryRecord) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.ExpiredUntil = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 54:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ExpiredStart", wireType)
+			}
+			m.ExpiredStart = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.ExpiredStart = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 55:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ExpiredEnd", wireType)
+			}
+			m.ExpiredEnd = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.ExpiredEnd = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 56:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field PurgedStart", wireType)
+			}
+			m.PurgedStart = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.PurgedStart = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 57:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field PurgedEnd", wireType)
+			}
+			m.PurgedEnd = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.PurgedEnd = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
 		default:
 			iNdEx = preIndex

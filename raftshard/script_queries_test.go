@@ -235,6 +235,15 @@ func (s *script) answer(ans *wire.ShardAnswer, a *args) string {
 			}
 			fmt.Fprintf(&b, "expired-until=%s recorded-since=%s\n", until, since)
 		}
+		if a.has("intervals") {
+			for _, i := range x.ReadDir.Incomplete {
+				start := "-"
+				if i.Start != 0 {
+					start = s.time(i.Start)
+				}
+				fmt.Fprintf(&b, "incomplete from %s until %s\n", start, s.time(i.End))
+			}
+		}
 	case *wire.ShardAnswer_GetSpans:
 		s.spans(&b, x.GetSpans)
 	case *wire.ShardAnswer_ListTransient:

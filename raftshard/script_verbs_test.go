@@ -311,7 +311,7 @@ func (s *script) sweepVerb(a *args) *wire.Verb {
 			RemoveSnapshotEdge: &wire.RemoveSnapshotEdge{
 				Dir: a.id(1), Name: a.word(2), Time: a.timeOf("time"),
 				Target: s.id(a.keys["target"]), Owned: a.has("owned"), Removed: a.timeOf("removed"),
-				LeaveMarker: a.has("leave-marker"), Thinned: a.has("thinned"),
+				LeaveMarker: a.has("leave-marker"), Thinned: a.has("thinned"), Purged: a.has("purged"),
 			},
 		}}
 	case "condemn":

@@ -1208,6 +1208,7 @@ type HardUnlink struct {
 	Clearance     *Clearance             `protobuf:"bytes,6,opt,name=clearance,proto3" json:"clearance,omitempty"`
 	LeaveMarker   bool                   `protobuf:"varint,7,opt,name=leave_marker,json=leaveMarker,proto3" json:"leave_marker,omitempty"` // since version 29
 	Thinned       bool                   `protobuf:"varint,8,opt,name=thinned,proto3" json:"thinned,omitempty"`                            // since version 32
+	Purged        bool                   `protobuf:"varint,9,opt,name=purged,proto3" json:"purged,omitempty"`                              // since version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1294,6 +1295,13 @@ func (x *HardUnlink) GetLeaveMarker() bool {
 func (x *HardUnlink) GetThinned() bool {
 	if x != nil {
 		return x.Thinned
+	}
+	return false
+}
+
+func (x *HardUnlink) GetPurged() bool {
+	if x != nil {
+		return x.Purged
 	}
 	return false
 }
@@ -3853,7 +3861,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x12ResurrectDirectory\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xe9\x01\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\x81\x02\n" +
 	"\n" +
 	"HardUnlink\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -3863,7 +3871,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\aremoved\x18\x05 \x01(\x03R\aremoved\x122\n" +
 	"\tclearance\x18\x06 \x01(\v2\x14.eggs.wire.ClearanceR\tclearance\x12!\n" +
 	"\fleave_marker\x18\a \x01(\bR\vleaveMarker\x12\x18\n" +
-	"\athinned\x18\b \x01(\bR\athinned\"F\n" +
+	"\athinned\x18\b \x01(\bR\athinned\x12\x16\n" +
+	"\x06purged\x18\t \x01(\bR\x06purged\"F\n" +
 	"\aPutNode\x12'\n" +
 	"\x04node\x18\x01 \x01(\v2\x13.eggs.wire.NodeFactR\x04node\x12\x12\n" +
 	"\x04mask\x18\x02 \x01(\rR\x04mask\"\xab\x02\n" +

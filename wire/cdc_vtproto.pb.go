@@ -1414,6 +1414,16 @@ func (m *HardUnlink) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Purged {
+		i--
+		if m.Purged {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.Thinned {
 		i--
 		if m.Thinned {
@@ -4404,6 +4414,9 @@ func (m *HardUnlink) SizeVT() (n int) {
 		n += 2
 	}
 	if m.Thinned {
+		n += 2
+	}
+	if m.Purged {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -8172,6 +8185,26 @@ func (m *HardUnlink) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			}
 			m.Thinned = bool(v != 0)
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Purged", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Purged = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

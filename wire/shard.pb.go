@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{163, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{164, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -7156,6 +7156,7 @@ type RemoveSnapshotEdge struct {
 	// version 29. Since version 30 an owned edge instead loses only its file: see SnapshotEdge.hidden.
 	LeaveMarker   bool `protobuf:"varint,8,opt,name=leave_marker,json=leaveMarker,proto3" json:"leave_marker,omitempty"`
 	Thinned       bool `protobuf:"varint,9,opt,name=thinned,proto3" json:"thinned,omitempty"` // thinning removes it, which does not advance Entries.expired_until. Since version 32
+	Purged        bool `protobuf:"varint,10,opt,name=purged,proto3" json:"purged,omitempty"`  // a purge removes it, whatever its retention. Since version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7249,6 +7250,13 @@ func (x *RemoveSnapshotEdge) GetLeaveMarker() bool {
 func (x *RemoveSnapshotEdge) GetThinned() bool {
 	if x != nil {
 		return x.Thinned
+	}
+	return false
+}
+
+func (x *RemoveSnapshotEdge) GetPurged() bool {
+	if x != nil {
+		return x.Purged
 	}
 	return false
 }
@@ -9679,6 +9687,7 @@ type RemoveEdge struct {
 	Clearance     *Clearance             `protobuf:"bytes,6,opt,name=clearance,proto3" json:"clearance,omitempty"`                         // since version 16
 	LeaveMarker   bool                   `protobuf:"varint,7,opt,name=leave_marker,json=leaveMarker,proto3" json:"leave_marker,omitempty"` // since version 29
 	Thinned       bool                   `protobuf:"varint,8,opt,name=thinned,proto3" json:"thinned,omitempty"`                            // as in RemoveSnapshotEdge. Since version 32
+	Purged        bool                   `protobuf:"varint,9,opt,name=purged,proto3" json:"purged,omitempty"`                              // likewise. Since version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9765,6 +9774,13 @@ func (x *RemoveEdge) GetLeaveMarker() bool {
 func (x *RemoveEdge) GetThinned() bool {
 	if x != nil {
 		return x.Thinned
+	}
+	return false
+}
+
+func (x *RemoveEdge) GetPurged() bool {
+	if x != nil {
+		return x.Purged
 	}
 	return false
 }
@@ -11410,6 +11426,8 @@ type Entries struct {
 	ExpiredUntil int64 `protobuf:"varint,6,opt,name=expired_until,json=expiredUntil,proto3" json:"expired_until,omitempty"`
 	// expired_until omits the removals up to this time. 1: it omits none that matters to at.
 	RecordedSince int64 `protobuf:"varint,7,opt,name=recorded_since,json=recordedSince,proto3" json:"recorded_since,omitempty"`
+	// The times before expired_until at which a removed version may have existed. Since version 33; none: all of them.
+	Incomplete    []*Interval `protobuf:"bytes,8,rep,name=incomplete,proto3" json:"incomplete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11493,6 +11511,66 @@ func (x *Entries) GetRecordedSince() int64 {
 	return 0
 }
 
+func (x *Entries) GetIncomplete() []*Interval {
+	if x != nil {
+		return x.Incomplete
+	}
+	return nil
+}
+
+// Interval is the times from start on and before end.
+type Interval struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Start         int64                  `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
+	End           int64                  `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Interval) Reset() {
+	*x = Interval{}
+	mi := &file_wire_shard_proto_msgTypes[120]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Interval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Interval) ProtoMessage() {}
+
+func (x *Interval) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[120]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Interval.ProtoReflect.Descriptor instead.
+func (*Interval) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+}
+
+func (x *Interval) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+func (x *Interval) GetEnd() int64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
 // Browse looks up a name in a directory, or lists it from the hash after, and requests a lease on the directory. A
 // small directory is listed in full, unless a requested lease is refused.
 type Browse struct {
@@ -11512,7 +11590,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11524,7 +11602,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11537,7 +11615,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -11618,7 +11696,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11630,7 +11708,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11643,7 +11721,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -11719,7 +11797,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11731,7 +11809,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11744,7 +11822,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -11825,7 +11903,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11837,7 +11915,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11850,7 +11928,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -11910,7 +11988,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11922,7 +12000,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11935,7 +12013,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -12019,7 +12097,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12031,7 +12109,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12044,7 +12122,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{125}
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -12083,7 +12161,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12095,7 +12173,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12108,7 +12186,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -12173,7 +12251,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12185,7 +12263,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12198,7 +12276,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -12244,7 +12322,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12256,7 +12334,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12269,7 +12347,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -12339,7 +12417,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12351,7 +12429,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12364,7 +12442,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -12453,7 +12531,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12465,7 +12543,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12478,7 +12556,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -12583,7 +12661,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12595,7 +12673,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12608,7 +12686,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -12760,7 +12838,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12772,7 +12850,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12785,7 +12863,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -12860,7 +12938,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12872,7 +12950,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12885,7 +12963,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -12941,7 +13019,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12953,7 +13031,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12966,7 +13044,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -13022,7 +13100,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13034,7 +13112,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13047,7 +13125,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -13082,7 +13160,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13094,7 +13172,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13107,7 +13185,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -13145,7 +13223,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13157,7 +13235,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13170,7 +13248,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -13217,7 +13295,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13229,7 +13307,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13242,7 +13320,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{138}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -13313,7 +13391,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13325,7 +13403,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13338,7 +13416,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{139}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -13372,7 +13450,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13384,7 +13462,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13397,7 +13475,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{140}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -13427,7 +13505,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13439,7 +13517,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13452,7 +13530,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{141}
+	return file_wire_shard_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -13494,7 +13572,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13506,7 +13584,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13519,7 +13597,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{142}
+	return file_wire_shard_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -13544,7 +13622,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13556,7 +13634,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13569,7 +13647,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{143}
+	return file_wire_shard_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -13618,7 +13696,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13630,7 +13708,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13643,7 +13721,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+	return file_wire_shard_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -13683,7 +13761,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13695,7 +13773,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13708,7 +13786,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{145}
+	return file_wire_shard_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -13768,7 +13846,7 @@ type RetainedSum struct {
 
 func (x *RetainedSum) Reset() {
 	*x = RetainedSum{}
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13780,7 +13858,7 @@ func (x *RetainedSum) String() string {
 func (*RetainedSum) ProtoMessage() {}
 
 func (x *RetainedSum) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13793,7 +13871,7 @@ func (x *RetainedSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainedSum.ProtoReflect.Descriptor instead.
 func (*RetainedSum) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{146}
+	return file_wire_shard_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RetainedSum) GetDir() uint64 {
@@ -13846,7 +13924,7 @@ type VersionPair struct {
 
 func (x *VersionPair) Reset() {
 	*x = VersionPair{}
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13858,7 +13936,7 @@ func (x *VersionPair) String() string {
 func (*VersionPair) ProtoMessage() {}
 
 func (x *VersionPair) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13871,7 +13949,7 @@ func (x *VersionPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionPair.ProtoReflect.Descriptor instead.
 func (*VersionPair) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{147}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *VersionPair) GetDir() uint64 {
@@ -13925,7 +14003,7 @@ type VersionPairs struct {
 
 func (x *VersionPairs) Reset() {
 	*x = VersionPairs{}
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13937,7 +14015,7 @@ func (x *VersionPairs) String() string {
 func (*VersionPairs) ProtoMessage() {}
 
 func (x *VersionPairs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13950,7 +14028,7 @@ func (x *VersionPairs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionPairs.ProtoReflect.Descriptor instead.
 func (*VersionPairs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{148}
+	return file_wire_shard_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *VersionPairs) GetPairs() []*VersionPair {
@@ -13972,7 +14050,7 @@ type ListNameless struct {
 
 func (x *ListNameless) Reset() {
 	*x = ListNameless{}
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13984,7 +14062,7 @@ func (x *ListNameless) String() string {
 func (*ListNameless) ProtoMessage() {}
 
 func (x *ListNameless) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13997,7 +14075,7 @@ func (x *ListNameless) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNameless.ProtoReflect.Descriptor instead.
 func (*ListNameless) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{149}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ListNameless) GetAfter() uint64 {
@@ -14025,7 +14103,7 @@ type NamelessUses struct {
 
 func (x *NamelessUses) Reset() {
 	*x = NamelessUses{}
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14037,7 +14115,7 @@ func (x *NamelessUses) String() string {
 func (*NamelessUses) ProtoMessage() {}
 
 func (x *NamelessUses) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14050,7 +14128,7 @@ func (x *NamelessUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUses.ProtoReflect.Descriptor instead.
 func (*NamelessUses) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{150}
+	return file_wire_shard_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *NamelessUses) GetUses() []*NamelessUse {
@@ -14089,7 +14167,7 @@ type NamelessUse struct {
 
 func (x *NamelessUse) Reset() {
 	*x = NamelessUse{}
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14101,7 +14179,7 @@ func (x *NamelessUse) String() string {
 func (*NamelessUse) ProtoMessage() {}
 
 func (x *NamelessUse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14114,7 +14192,7 @@ func (x *NamelessUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUse.ProtoReflect.Descriptor instead.
 func (*NamelessUse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{151}
+	return file_wire_shard_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *NamelessUse) GetFile() uint64 {
@@ -14168,7 +14246,7 @@ type ListStored struct {
 
 func (x *ListStored) Reset() {
 	*x = ListStored{}
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14180,7 +14258,7 @@ func (x *ListStored) String() string {
 func (*ListStored) ProtoMessage() {}
 
 func (x *ListStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14193,7 +14271,7 @@ func (x *ListStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
 func (*ListStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{152}
+	return file_wire_shard_proto_rawDescGZIP(), []int{153}
 }
 
 // StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
@@ -14208,7 +14286,7 @@ type StoredBytes struct {
 
 func (x *StoredBytes) Reset() {
 	*x = StoredBytes{}
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14220,7 +14298,7 @@ func (x *StoredBytes) String() string {
 func (*StoredBytes) ProtoMessage() {}
 
 func (x *StoredBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14233,7 +14311,7 @@ func (x *StoredBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
 func (*StoredBytes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{153}
+	return file_wire_shard_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *StoredBytes) GetVolumes() []uint64 {
@@ -14261,7 +14339,7 @@ type StatVolumes struct {
 
 func (x *StatVolumes) Reset() {
 	*x = StatVolumes{}
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14273,7 +14351,7 @@ func (x *StatVolumes) String() string {
 func (*StatVolumes) ProtoMessage() {}
 
 func (x *StatVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14286,7 +14364,7 @@ func (x *StatVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
 func (*StatVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{154}
+	return file_wire_shard_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *StatVolumes) GetIds() []uint64 {
@@ -14309,7 +14387,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14321,7 +14399,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14334,7 +14412,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{155}
+	return file_wire_shard_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -14369,7 +14447,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14381,7 +14459,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14394,7 +14472,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{156}
+	return file_wire_shard_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -14432,7 +14510,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14444,7 +14522,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14457,7 +14535,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{157}
+	return file_wire_shard_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -14500,7 +14578,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14512,7 +14590,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14525,7 +14603,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{158}
+	return file_wire_shard_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -14570,7 +14648,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14582,7 +14660,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14595,7 +14673,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{159}
+	return file_wire_shard_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -14639,7 +14717,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14651,7 +14729,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14664,7 +14742,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{160}
+	return file_wire_shard_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -14713,7 +14791,7 @@ type ListLost struct {
 
 func (x *ListLost) Reset() {
 	*x = ListLost{}
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14725,7 +14803,7 @@ func (x *ListLost) String() string {
 func (*ListLost) ProtoMessage() {}
 
 func (x *ListLost) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14738,7 +14816,7 @@ func (x *ListLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLost.ProtoReflect.Descriptor instead.
 func (*ListLost) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{161}
+	return file_wire_shard_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListLost) GetGone() []uint64 {
@@ -14768,7 +14846,7 @@ type LostFiles struct {
 
 func (x *LostFiles) Reset() {
 	*x = LostFiles{}
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14780,7 +14858,7 @@ func (x *LostFiles) String() string {
 func (*LostFiles) ProtoMessage() {}
 
 func (x *LostFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14793,7 +14871,7 @@ func (x *LostFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostFiles.ProtoReflect.Descriptor instead.
 func (*LostFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{162}
+	return file_wire_shard_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *LostFiles) GetFiles() []uint64 {
@@ -14843,7 +14921,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[163]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14855,7 +14933,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[163]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14868,7 +14946,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{163}
+	return file_wire_shard_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -14901,7 +14979,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[164]
+	mi := &file_wire_shard_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14913,7 +14991,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[164]
+	mi := &file_wire_shard_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14926,7 +15004,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{164}
+	return file_wire_shard_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -14956,7 +15034,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[165]
+	mi := &file_wire_shard_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14968,7 +15046,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[165]
+	mi := &file_wire_shard_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14981,7 +15059,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{165}
+	return file_wire_shard_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -15077,7 +15155,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[166]
+	mi := &file_wire_shard_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15089,7 +15167,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[166]
+	mi := &file_wire_shard_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15102,7 +15180,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{166}
+	return file_wire_shard_proto_rawDescGZIP(), []int{167}
 }
 
 type Fault struct {
@@ -15116,7 +15194,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[167]
+	mi := &file_wire_shard_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15128,7 +15206,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[167]
+	mi := &file_wire_shard_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15141,7 +15219,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{167}
+	return file_wire_shard_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -15174,7 +15252,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[168]
+	mi := &file_wire_shard_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15186,7 +15264,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[168]
+	mi := &file_wire_shard_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15199,7 +15277,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{168}
+	return file_wire_shard_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -15243,7 +15321,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[169]
+	mi := &file_wire_shard_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15255,7 +15333,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[169]
+	mi := &file_wire_shard_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15268,7 +15346,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{169}
+	return file_wire_shard_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -15395,7 +15473,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[170]
+	mi := &file_wire_shard_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15407,7 +15485,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[170]
+	mi := &file_wire_shard_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15420,7 +15498,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{170}
+	return file_wire_shard_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -16008,7 +16086,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04edge\x18\x03 \x01(\v2\x12.eggs.wire.EdgeRefR\x04edge\x12'\n" +
 	"\x03old\x18\x04 \x01(\v2\x15.eggs.wire.ObjectLockR\x03old\x12)\n" +
 	"\x04lock\x18\x05 \x01(\v2\x15.eggs.wire.ObjectLockR\x04lock\x12\x18\n" +
-	"\arelease\x18\x06 \x01(\bR\arelease\"\x87\x02\n" +
+	"\arelease\x18\x06 \x01(\bR\arelease\"\x9f\x02\n" +
 	"\x12RemoveSnapshotEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -16018,7 +16096,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aremoved\x18\x06 \x01(\x03R\aremoved\x122\n" +
 	"\tclearance\x18\a \x01(\v2\x14.eggs.wire.ClearanceR\tclearance\x12!\n" +
 	"\fleave_marker\x18\b \x01(\bR\vleaveMarker\x12\x18\n" +
-	"\athinned\x18\t \x01(\bR\athinned\"Q\n" +
+	"\athinned\x18\t \x01(\bR\athinned\x12\x16\n" +
+	"\x06purged\x18\n" +
+	" \x01(\bR\x06purged\"Q\n" +
 	"\n" +
 	"MarkErased\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
@@ -16206,7 +16286,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x06R\x06volume\"#\n" +
 	"\x0fUnlockDirectory\x12\x10\n" +
-	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\xe9\x01\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\x81\x02\n" +
 	"\n" +
 	"RemoveEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -16216,7 +16296,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aremoved\x18\x05 \x01(\x03R\aremoved\x122\n" +
 	"\tclearance\x18\x06 \x01(\v2\x14.eggs.wire.ClearanceR\tclearance\x12!\n" +
 	"\fleave_marker\x18\a \x01(\bR\vleaveMarker\x12\x18\n" +
-	"\athinned\x18\b \x01(\bR\athinned\"I\n" +
+	"\athinned\x18\b \x01(\bR\athinned\x12\x16\n" +
+	"\x06purged\x18\t \x01(\bR\x06purged\"I\n" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
@@ -16355,7 +16436,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aby_name\x18\a \x01(\bR\x06byName\x12\x1d\n" +
 	"\n" +
 	"after_name\x18\b \x01(\tR\tafterName\x12\x14\n" +
-	"\x05epoch\x18\t \x01(\x04R\x05epoch\"\xd6\x01\n" +
+	"\x05epoch\x18\t \x01(\x04R\x05epoch\"\x8b\x02\n" +
 	"\aEntries\x12*\n" +
 	"\aentries\x18\x01 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x14\n" +
@@ -16363,7 +16444,13 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04next\x18\x04 \x01(\x04R\x04next\x12\x17\n" +
 	"\aby_name\x18\x05 \x01(\bR\x06byName\x12#\n" +
 	"\rexpired_until\x18\x06 \x01(\x03R\fexpiredUntil\x12%\n" +
-	"\x0erecorded_since\x18\a \x01(\x03R\rrecordedSince\"\xd0\x01\n" +
+	"\x0erecorded_since\x18\a \x01(\x03R\rrecordedSince\x123\n" +
+	"\n" +
+	"incomplete\x18\b \x03(\v2\x13.eggs.wire.IntervalR\n" +
+	"incomplete\"2\n" +
+	"\bInterval\x12\x14\n" +
+	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\xd0\x01\n" +
 	"\x06Browse\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -16726,7 +16813,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 171)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 172)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -16850,110 +16937,111 @@ var file_wire_shard_proto_goTypes = []any{
 	(*Attrs)(nil),              // 119: eggs.wire.Attrs
 	(*ReadDir)(nil),            // 120: eggs.wire.ReadDir
 	(*Entries)(nil),            // 121: eggs.wire.Entries
-	(*Browse)(nil),             // 122: eggs.wire.Browse
-	(*Browsed)(nil),            // 123: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 124: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 125: eggs.wire.GetExtents
-	(*Extent)(nil),             // 126: eggs.wire.Extent
-	(*Extents)(nil),            // 127: eggs.wire.Extents
-	(*Spans)(nil),              // 128: eggs.wire.Spans
-	(*ListTransient)(nil),      // 129: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 130: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 131: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 132: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 133: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 134: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 135: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 136: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 137: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 138: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 139: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 140: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 141: eggs.wire.ListFiles
-	(*Files)(nil),              // 142: eggs.wire.Files
-	(*BadBlock)(nil),           // 143: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 144: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 145: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 146: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 147: eggs.wire.ChangedDirs
-	(*RetainedSum)(nil),        // 148: eggs.wire.RetainedSum
-	(*VersionPair)(nil),        // 149: eggs.wire.VersionPair
-	(*VersionPairs)(nil),       // 150: eggs.wire.VersionPairs
-	(*ListNameless)(nil),       // 151: eggs.wire.ListNameless
-	(*NamelessUses)(nil),       // 152: eggs.wire.NamelessUses
-	(*NamelessUse)(nil),        // 153: eggs.wire.NamelessUse
-	(*ListStored)(nil),         // 154: eggs.wire.ListStored
-	(*StoredBytes)(nil),        // 155: eggs.wire.StoredBytes
-	(*StatVolumes)(nil),        // 156: eggs.wire.StatVolumes
-	(*ListNarrow)(nil),         // 157: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 158: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 159: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 160: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 161: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 162: eggs.wire.SafetyPage
-	(*ListLost)(nil),           // 163: eggs.wire.ListLost
-	(*LostFiles)(nil),          // 164: eggs.wire.LostFiles
-	(*ListUnsafe)(nil),         // 165: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 166: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 167: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 168: eggs.wire.CheckShard
-	(*Fault)(nil),              // 169: eggs.wire.Fault
-	(*Faults)(nil),             // 170: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 171: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 172: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 173: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 174: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 175: eggs.wire.EpochStep
-	(*Error)(nil),              // 176: eggs.wire.Error
-	(*Process)(nil),            // 177: eggs.wire.Process
-	(*Attr)(nil),               // 178: eggs.wire.Attr
-	(*Register)(nil),           // 179: eggs.wire.Register
-	(*Unregister)(nil),         // 180: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 181: eggs.wire.SetLocks
-	(*Evict)(nil),              // 182: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 183: eggs.wire.GuardVolume
-	(*Actor)(nil),              // 184: eggs.wire.Actor
-	(*Registered)(nil),         // 185: eggs.wire.Registered
-	(*LocksSet)(nil),           // 186: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 187: eggs.wire.Evicted
-	(*Certificate)(nil),        // 188: eggs.wire.Certificate
-	(*Proof)(nil),              // 189: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 190: eggs.wire.ObjectLock
-	(*LinkLease)(nil),          // 191: eggs.wire.LinkLease
-	(*AttrHistory)(nil),        // 192: eggs.wire.AttrHistory
-	(*Policies)(nil),           // 193: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 194: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 195: eggs.wire.Clearance
-	(*Location)(nil),           // 196: eggs.wire.Location
-	(*Usage)(nil),              // 197: eggs.wire.Usage
-	(*Delegate)(nil),           // 198: eggs.wire.Delegate
-	(*Presence)(nil),           // 199: eggs.wire.Presence
-	(*TestLock)(nil),           // 200: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 201: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 202: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 203: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 204: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 205: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 206: eggs.wire.SpanClass
-	(*Span)(nil),               // 207: eggs.wire.Span
-	(*QuotaSummary)(nil),       // 208: eggs.wire.QuotaSummary
-	(*Safety)(nil),             // 209: eggs.wire.Safety
+	(*Interval)(nil),           // 122: eggs.wire.Interval
+	(*Browse)(nil),             // 123: eggs.wire.Browse
+	(*Browsed)(nil),            // 124: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 125: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 126: eggs.wire.GetExtents
+	(*Extent)(nil),             // 127: eggs.wire.Extent
+	(*Extents)(nil),            // 128: eggs.wire.Extents
+	(*Spans)(nil),              // 129: eggs.wire.Spans
+	(*ListTransient)(nil),      // 130: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 131: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 132: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 133: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 134: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 135: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 136: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 137: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 138: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 139: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 140: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 141: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 142: eggs.wire.ListFiles
+	(*Files)(nil),              // 143: eggs.wire.Files
+	(*BadBlock)(nil),           // 144: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 145: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 146: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 147: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 148: eggs.wire.ChangedDirs
+	(*RetainedSum)(nil),        // 149: eggs.wire.RetainedSum
+	(*VersionPair)(nil),        // 150: eggs.wire.VersionPair
+	(*VersionPairs)(nil),       // 151: eggs.wire.VersionPairs
+	(*ListNameless)(nil),       // 152: eggs.wire.ListNameless
+	(*NamelessUses)(nil),       // 153: eggs.wire.NamelessUses
+	(*NamelessUse)(nil),        // 154: eggs.wire.NamelessUse
+	(*ListStored)(nil),         // 155: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 156: eggs.wire.StoredBytes
+	(*StatVolumes)(nil),        // 157: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 158: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 159: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 160: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 161: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 162: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 163: eggs.wire.SafetyPage
+	(*ListLost)(nil),           // 164: eggs.wire.ListLost
+	(*LostFiles)(nil),          // 165: eggs.wire.LostFiles
+	(*ListUnsafe)(nil),         // 166: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 167: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 168: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 169: eggs.wire.CheckShard
+	(*Fault)(nil),              // 170: eggs.wire.Fault
+	(*Faults)(nil),             // 171: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 172: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 173: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 174: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 175: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 176: eggs.wire.EpochStep
+	(*Error)(nil),              // 177: eggs.wire.Error
+	(*Process)(nil),            // 178: eggs.wire.Process
+	(*Attr)(nil),               // 179: eggs.wire.Attr
+	(*Register)(nil),           // 180: eggs.wire.Register
+	(*Unregister)(nil),         // 181: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 182: eggs.wire.SetLocks
+	(*Evict)(nil),              // 183: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 184: eggs.wire.GuardVolume
+	(*Actor)(nil),              // 185: eggs.wire.Actor
+	(*Registered)(nil),         // 186: eggs.wire.Registered
+	(*LocksSet)(nil),           // 187: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 188: eggs.wire.Evicted
+	(*Certificate)(nil),        // 189: eggs.wire.Certificate
+	(*Proof)(nil),              // 190: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 191: eggs.wire.ObjectLock
+	(*LinkLease)(nil),          // 192: eggs.wire.LinkLease
+	(*AttrHistory)(nil),        // 193: eggs.wire.AttrHistory
+	(*Policies)(nil),           // 194: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 195: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 196: eggs.wire.Clearance
+	(*Location)(nil),           // 197: eggs.wire.Location
+	(*Usage)(nil),              // 198: eggs.wire.Usage
+	(*Delegate)(nil),           // 199: eggs.wire.Delegate
+	(*Presence)(nil),           // 200: eggs.wire.Presence
+	(*TestLock)(nil),           // 201: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 202: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 203: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 204: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 205: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 206: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 207: eggs.wire.SpanClass
+	(*Span)(nil),               // 208: eggs.wire.Span
+	(*QuotaSummary)(nil),       // 209: eggs.wire.QuotaSummary
+	(*Safety)(nil),             // 210: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	173, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	174, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	175, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	176, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	174, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	175, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	176, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	177, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	40,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	177, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	178, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
 	44,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
-	178, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	179, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
 	117, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
@@ -16975,10 +17063,10 @@ var file_wire_shard_proto_depIdxs = []int32{
 	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	179, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	180, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	181, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	182, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	180, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	181, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	182, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	183, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
@@ -17027,7 +17115,7 @@ var file_wire_shard_proto_depIdxs = []int32{
 	92,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
 	93,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
 	98,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	183, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	184, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
 	45,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
 	46,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
 	47,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
@@ -17036,11 +17124,11 @@ var file_wire_shard_proto_depIdxs = []int32{
 	97,  // 93: eggs.wire.Verb.move_charge:type_name -> eggs.wire.MoveCharge
 	80,  // 94: eggs.wire.Verb.settle_erases:type_name -> eggs.wire.SettleErases
 	81,  // 95: eggs.wire.Verb.mark_archived:type_name -> eggs.wire.MarkArchived
-	148, // 96: eggs.wire.Verb.report_retained:type_name -> eggs.wire.RetainedSum
-	148, // 97: eggs.wire.Verb.retained_reported:type_name -> eggs.wire.RetainedSum
-	149, // 98: eggs.wire.Verb.count_version:type_name -> eggs.wire.VersionPair
+	149, // 96: eggs.wire.Verb.report_retained:type_name -> eggs.wire.RetainedSum
+	149, // 97: eggs.wire.Verb.retained_reported:type_name -> eggs.wire.RetainedSum
+	150, // 98: eggs.wire.Verb.count_version:type_name -> eggs.wire.VersionPair
 	76,  // 99: eggs.wire.Verb.mark_erased:type_name -> eggs.wire.MarkErased
-	184, // 100: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
+	185, // 100: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
 	10,  // 101: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
 	12,  // 102: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
 	14,  // 103: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
@@ -17049,9 +17137,9 @@ var file_wire_shard_proto_depIdxs = []int32{
 	67,  // 106: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
 	65,  // 107: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
 	26,  // 108: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	185, // 109: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	186, // 110: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	187, // 111: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	186, // 109: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	187, // 110: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	188, // 111: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
 	21,  // 112: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
 	78,  // 113: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
 	103, // 114: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
@@ -17062,22 +17150,22 @@ var file_wire_shard_proto_depIdxs = []int32{
 	28,  // 119: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
 	61,  // 120: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
 	8,   // 121: eggs.wire.Result.unused:type_name -> eggs.wire.Empty
-	188, // 122: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	189, // 123: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	188, // 124: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	189, // 122: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	190, // 123: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	189, // 124: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
 	16,  // 125: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	189, // 126: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	190, // 127: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	191, // 128: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	190, // 126: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	191, // 127: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	192, // 128: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
 	28,  // 129: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
 	100, // 130: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
-	192, // 131: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	193, // 131: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
 	28,  // 132: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
 	28,  // 133: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
 	29,  // 134: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
 	29,  // 135: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
 	28,  // 136: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
-	193, // 137: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	194, // 137: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
 	36,  // 138: eggs.wire.AddLink.source:type_name -> eggs.wire.AnchorFile
 	39,  // 139: eggs.wire.Stub.effect:type_name -> eggs.wire.LinkEffect
 	44,  // 140: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
@@ -17085,151 +17173,152 @@ var file_wire_shard_proto_depIdxs = []int32{
 	44,  // 142: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
 	44,  // 143: eggs.wire.Links.links:type_name -> eggs.wire.Link
 	52,  // 144: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	194, // 145: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	193, // 146: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	195, // 145: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	194, // 146: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
 	36,  // 147: eggs.wire.MakeStub.source:type_name -> eggs.wire.AnchorFile
 	36,  // 148: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
 	38,  // 149: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
 	44,  // 150: eggs.wire.SettleStub.place:type_name -> eggs.wire.Link
 	30,  // 151: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
 	30,  // 152: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
-	193, // 153: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	190, // 154: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	194, // 153: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	191, // 154: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
 	72,  // 155: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
 	72,  // 156: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	195, // 157: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	196, // 157: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
 	72,  // 158: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	190, // 159: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	190, // 160: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	195, // 161: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	188, // 162: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	189, // 163: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	189, // 164: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
-	195, // 165: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	191, // 159: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	191, // 160: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	196, // 161: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	189, // 162: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	190, // 163: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	190, // 164: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
+	196, // 165: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
 	0,   // 166: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	196, // 167: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	197, // 168: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	198, // 169: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	193, // 170: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	197, // 167: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	198, // 168: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	199, // 169: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	194, // 170: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
 	100, // 171: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	197, // 172: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	190, // 173: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	199, // 174: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	197, // 175: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	199, // 176: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	197, // 177: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	195, // 178: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	198, // 172: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	191, // 173: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	200, // 174: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	198, // 175: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	200, // 176: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	198, // 177: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	196, // 178: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
 	116, // 179: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
 	118, // 180: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
 	120, // 181: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	124, // 182: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	129, // 183: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	132, // 184: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	135, // 185: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	137, // 186: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	166, // 187: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	168, // 188: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	141, // 189: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	144, // 190: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	145, // 191: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	157, // 192: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	122, // 193: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	161, // 194: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	165, // 195: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	200, // 196: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	201, // 197: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	159, // 198: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	139, // 199: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	125, // 200: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	154, // 201: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	156, // 202: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	202, // 203: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	125, // 182: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	130, // 183: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	133, // 184: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	136, // 185: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	138, // 186: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	167, // 187: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	169, // 188: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	142, // 189: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	145, // 190: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	146, // 191: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	158, // 192: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	123, // 193: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	162, // 194: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	166, // 195: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	201, // 196: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	202, // 197: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	160, // 198: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	140, // 199: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	126, // 200: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	155, // 201: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	157, // 202: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	203, // 203: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
 	49,  // 204: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
 	50,  // 205: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	151, // 206: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
-	163, // 207: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
-	150, // 208: eggs.wire.ShardQuery.compare_versions:type_name -> eggs.wire.VersionPairs
-	174, // 209: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	176, // 210: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	152, // 206: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
+	164, // 207: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
+	151, // 208: eggs.wire.ShardQuery.compare_versions:type_name -> eggs.wire.VersionPairs
+	175, // 209: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	177, // 210: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
 	117, // 211: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
 	119, // 212: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
 	121, // 213: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	128, // 214: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	131, // 215: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	134, // 216: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	136, // 217: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	138, // 218: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	167, // 219: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	170, // 220: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	142, // 221: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	147, // 222: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	158, // 223: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	123, // 224: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	162, // 225: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	142, // 226: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	186, // 227: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	203, // 228: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	160, // 229: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	140, // 230: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	127, // 231: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	155, // 232: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	204, // 233: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	205, // 234: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	129, // 214: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	132, // 215: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	135, // 216: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	137, // 217: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	139, // 218: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	168, // 219: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	171, // 220: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	143, // 221: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	148, // 222: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	159, // 223: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	124, // 224: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	163, // 225: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	143, // 226: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	187, // 227: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	204, // 228: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	161, // 229: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	141, // 230: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	128, // 231: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	156, // 232: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	205, // 233: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	206, // 234: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
 	51,  // 235: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
 	51,  // 236: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	152, // 237: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
-	164, // 238: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
-	150, // 239: eggs.wire.ShardAnswer.compare_versions:type_name -> eggs.wire.VersionPairs
-	178, // 240: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	128, // 241: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	190, // 242: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	178, // 243: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	123, // 244: eggs.wire.Attrs.leased:type_name -> eggs.wire.Browsed
+	153, // 237: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
+	165, // 238: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
+	151, // 239: eggs.wire.ShardAnswer.compare_versions:type_name -> eggs.wire.VersionPairs
+	179, // 240: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	129, // 241: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	191, // 242: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	179, // 243: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	124, // 244: eggs.wire.Attrs.leased:type_name -> eggs.wire.Browsed
 	117, // 245: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	178, // 246: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	117, // 247: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 248: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	206, // 249: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	126, // 250: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	178, // 251: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	207, // 252: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	188, // 253: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	128, // 254: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	130, // 255: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	40,  // 256: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	130, // 257: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
-	130, // 258: eggs.wire.TransientFiles.idle:type_name -> eggs.wire.TransientFile
-	190, // 259: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	199, // 260: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	184, // 261: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	133, // 262: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	178, // 263: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	178, // 264: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	178, // 265: eggs.wire.Dirs.near_limit:type_name -> eggs.wire.Attr
-	208, // 266: eggs.wire.Dirs.near_quota:type_name -> eggs.wire.QuotaSummary
-	143, // 267: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	143, // 268: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	197, // 269: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	146, // 270: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	44,  // 271: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	148, // 272: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
-	149, // 273: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
-	149, // 274: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
-	153, // 275: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
-	158, // 276: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	209, // 277: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 278: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	91,  // 279: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	169, // 280: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 281: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	172, // 282: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	173, // 283: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	176, // 284: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	285, // [285:285] is the sub-list for method output_type
-	285, // [285:285] is the sub-list for method input_type
-	285, // [285:285] is the sub-list for extension type_name
-	285, // [285:285] is the sub-list for extension extendee
-	0,   // [0:285] is the sub-list for field type_name
+	122, // 246: eggs.wire.Entries.incomplete:type_name -> eggs.wire.Interval
+	179, // 247: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	117, // 248: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 249: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	207, // 250: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	127, // 251: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	179, // 252: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	208, // 253: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	189, // 254: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	129, // 255: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	131, // 256: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	40,  // 257: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	131, // 258: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
+	131, // 259: eggs.wire.TransientFiles.idle:type_name -> eggs.wire.TransientFile
+	191, // 260: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	200, // 261: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	185, // 262: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	134, // 263: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	179, // 264: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	179, // 265: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	179, // 266: eggs.wire.Dirs.near_limit:type_name -> eggs.wire.Attr
+	209, // 267: eggs.wire.Dirs.near_quota:type_name -> eggs.wire.QuotaSummary
+	144, // 268: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	144, // 269: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	198, // 270: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	147, // 271: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	44,  // 272: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	149, // 273: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
+	150, // 274: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
+	150, // 275: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
+	154, // 276: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	159, // 277: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	210, // 278: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 279: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	91,  // 280: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	170, // 281: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 282: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	173, // 283: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	174, // 284: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	177, // 285: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	286, // [286:286] is the sub-list for method output_type
+	286, // [286:286] is the sub-list for method input_type
+	286, // [286:286] is the sub-list for extension type_name
+	286, // [286:286] is the sub-list for extension extendee
+	0,   // [0:286] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -17421,7 +17510,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   171,
+			NumMessages:   172,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -9,7 +9,7 @@ import (
 
 // IncompleteError is the cause of the error for a directory whose listing of a past time may lack names.
 type IncompleteError struct {
-	Since eggs.Time // the earliest time that can be listed; 0: the directory itself has been collected
+	Since eggs.Time // the next time that can be listed; 0: the directory itself has been collected
 	// ByRetention is set for a time before the cluster began to record which versions expire.
 	ByRetention bool
 }
@@ -22,8 +22,7 @@ func (e IncompleteError) Error() string {
 	if e.ByRetention {
 		verb = "may have"
 	}
-	return fmt.Sprintf("old versions of that time %s expired: the earliest time that can be listed is %v",
-		verb, e.Since)
+	return fmt.Sprintf("old versions of that time %s expired: the next time that can be listed is %v", verb, e.Since)
 }
 
 type partialKey struct{}

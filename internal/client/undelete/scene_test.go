@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/undelete"
+	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
@@ -54,6 +55,8 @@ func (s *scene) now() eggs.Time { return eggs.TimeOf(time.Now()) }
 //	d/              creates a directory
 //	-f              removes a file or an empty directory
 //	!f              erases the newest old version of a name, as a budget does
+//	~f              purges the old versions of a name
+//	f?=text         leaves an unfinished file
 //	f>g             renames
 //	f^g             makes a hard link
 //	5s              waits
@@ -100,6 +103,12 @@ func (s *scene) step(ctx context.Context, step string) error {
 			memcluster.Erase(s.t, s.c, dir, name)
 		}
 		return err
+	case step[0] == '~':
+		dir, name, err := s.c.NameOf(ctx, "/"+step[1:])
+		if err == nil {
+			_, err = gc.NewCollector(gc.Config{Client: s.c}).CollectNow(ctx, dir, name)
+		}
+		return err
 	case step[0] == '-':
 		return fsys.Remove(step[1:])
 	}
@@ -107,7 +116,7 @@ func (s *scene) step(ctx context.Context, step string) error {
 }
 
 func (s *scene) write(ctx context.Context, target, text string) error {
-	p := strings.TrimRight(target, "+&")
+	p := strings.TrimRight(target, "+&?")
 	dir, err := s.c.Walk(ctx, path.Dir("/"+p))
 	if err != nil {
 		return err
@@ -120,7 +129,8 @@ func (s *scene) write(ctx context.Context, target, text string) error {
 	if err != nil {
 		return err
 	}
-	if p != target {
+	isUnfinished := strings.HasSuffix(target, "?")
+	if p != target && !isUnfinished {
 		old, err := s.c.Walk(ctx, "/"+p)
 		if err != nil {
 			return err
@@ -136,6 +146,9 @@ func (s *scene) write(ctx context.Context, target, text string) error {
 	}
 	if _, err := w.Write([]byte(text)); err != nil {
 		return err
+	}
+	if isUnfinished {
+		return w.(client.FileWriter).Archive(ctx)
 	}
 	_, err = w.Close(ctx)
 	return err

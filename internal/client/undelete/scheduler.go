@@ -125,9 +125,11 @@ func (d scheduledDir) History(ctx context.Context, f func([]Version) error) (hid
 	return hidden, err
 }
 
-func (d scheduledDir) EntriesAt(ctx context.Context, at eggs.Time, f func(Version) error) (err error) {
-	d.await(func() { err = d.dir.EntriesAt(ctx, at, inTurn(d.scheduler, f)) })
-	return err
+func (d scheduledDir) EntriesAt(ctx context.Context, at eggs.Time, into Dir, f func(Version) error) (
+	isComplete bool, err error,
+) {
+	d.await(func() { isComplete, err = d.dir.EntriesAt(ctx, at, into.(scheduledDir).dir, inTurn(d.scheduler, f)) })
+	return isComplete, err
 }
 
 func (d scheduledDir) Enter(v Version, at eggs.Time) Dir { return d.wrap(d.dir.Enter(v, at)) }

@@ -22,7 +22,7 @@ import (
 	"eggsfs/wire"
 )
 
-var everything = undelete.Options{Recursive: true, Scope: undelete.Everything}
+var recursive = undelete.Options{Recursive: true}
 
 // create creates some paths, of which directories end with a slash and precede their entries.
 func (s *scene) create(paths []string) {
@@ -107,7 +107,7 @@ func TestEntriesAreRestoredInParallel(t *testing.T) {
 				want, before := s.tree(), s.now()
 				s.remove(paths)
 				atTime := undelete.Options{Recursive: true, At: before, Replace: true, DryRun: true}
-				for _, o := range []undelete.Options{atTime, everything} {
+				for _, o := range []undelete.Options{atTime, recursive} {
 					if peak := s.peakOf(o); peak != parallel+1 {
 						t.Errorf("%d files were in progress, want %d; options: %+v", peak, parallel+1, o)
 					}
@@ -139,7 +139,7 @@ func resultsOf(t *testing.T, n uint64, parallel int) (results string) {
 		h.write()
 		h.play("2m; cp:a+=3; -e/x; -y; 2.log>3.log; 1.log>2.log; 1.log=0; -3.log; 1ms")
 		o := []undelete.Options{
-			everything,
+			recursive,
 			{Recursive: true, At: h.marks["start"], Replace: true},
 			{Recursive: true, Replace: true},
 		}[n%3]
@@ -171,7 +171,7 @@ func TestFatalErrorEndsAllTasks(t *testing.T) {
 			defer cancel()
 			var calls atomic.Int64
 			var outcomes []undelete.Outcome
-			o := everything
+			o := recursive
 			o.Parallel = parallel
 			o.Each = func(x undelete.Outcome) { outcomes = append(outcomes, x) }
 			o.IsLost = func(string, undelete.Version) (bool, error) {
@@ -191,7 +191,7 @@ func TestFatalErrorEndsAllTasks(t *testing.T) {
 				t.Errorf("%d files were started", calls.Load())
 			}
 			checkOrder(t, outcomes, want != context.Canceled)
-			if _, failed := s.restore("/t", everything); len(failed) > 0 || s.tree() != complete {
+			if _, failed := s.restore("/t", recursive); len(failed) > 0 || s.tree() != complete {
 				t.Errorf("the second run gives %q, and fails for %q", s.tree(), failed)
 			}
 		})
@@ -231,7 +231,7 @@ func TestRequestsAreLinearInDepth(t *testing.T) {
 			s.create(paths)
 			deepest, complete := "/"+paths[len(paths)-1], s.now()
 			s.remove(paths)
-			measure("/t", everything)
+			measure("/t", recursive)
 			s.remove(paths[depth:])
 			measure(deepest, undelete.Options{})
 			measure(deepest, undelete.Options{At: complete})

@@ -2,6 +2,7 @@ package undelete
 
 import (
 	"context"
+	"strings"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/history"
@@ -38,9 +39,9 @@ type Dir interface {
 	// History calls f with the ended versions of each name that has some, oldest first. It returns the time of the last
 	// deletion that it has omitted, or 0.
 	History(ctx context.Context, f func([]Version) error) (hidden eggs.Time, err error)
-	// EntriesAt calls f with the entries of a time. It may omit files that have not changed since. Only their names and
-	// kinds need be known.
-	EntriesAt(ctx context.Context, at eggs.Time, f func(Version) error) error
+	// EntriesAt calls f with the entries of a time that remain, and reports whether those are all. It may omit files
+	// that into, the directory to which they are restored, has unchanged. Only their names and kinds need be known.
+	EntriesAt(ctx context.Context, at eggs.Time, into Dir, f func(Version) error) (isComplete bool, err error)
 	// Enter returns the directory of a version that had its name at a time.
 	Enter(v Version, at eggs.Time) Dir
 	// Moved returns the error for a version that was moved, and so is not restored.
@@ -54,7 +55,8 @@ type Dir interface {
 	Subdirs(ctx context.Context) ([]string, error)
 	// Subdir opens one of them, and follows no symlink.
 	Subdir(ctx context.Context, name string) (Dir, error)
-	// Restore gives a name to a version, atomically. Kind Exist if something else has the name.
+	// Restore gives a name to a version, atomically. It copies one that is in use under another name. Kind Exist if
+	// something else has the name.
 	Restore(ctx context.Context, e Entry) (Result, error)
 	// Close ends the use of the directory. One that was restored may get its final attributes only then.
 	Close(ctx context.Context) error
@@ -69,10 +71,8 @@ type Entry struct {
 	Path    string    // of that name, for errors
 	Replace bool      // a file that has the name becomes an old version
 	DryRun  bool
-	// Copy asks for a copy if the version is still in use under another name.
-	Copy bool
-	// Attempt counts the repetitions after Kind Conflict. What is known from an earlier one is out of date.
-	Attempt int
+	// LinkTo is the Result.File of which the name becomes a hard link, or nil. If that fails, it gets a copy.
+	LinkTo any
 }
 
 // Result is the effect of a Restore.
@@ -81,4 +81,9 @@ type Result struct {
 	Size     int64  // of a file
 	Lacks    string // the attributes that a copy does not have
 	Dir      Dir    // the directory that has the name now; the caller closes it
+	File     any    // identifies the new file, if its version was a hard link
+	IsLinked bool   // the name is a hard link of Entry.LinkTo
 }
+
+// AddLack adds to Lacks.
+func (r *Result) AddLack(what string) { r.Lacks = strings.TrimPrefix(r.Lacks+", "+what, ", ") }

@@ -104,6 +104,44 @@ func TestPurgedTimeIsRefused(t *testing.T) {
 	})
 }
 
+// TestRemovalSpoilsOnlyItsTimes: a time before a removed version, or between the expired and the purged ones, is listed.
+func TestRemovalSpoilsOnlyItsTimes(t *testing.T) {
+	needs.Time(t)
+	inBubble(t, memcluster.Policy(time.Hour, 0), func(t *testing.T, _ *memcluster.World, c *client.Client) {
+		far := memcluster.Mkdir(t, c, eggs.Root, "far")
+		memcluster.Apart(t, c, far)
+		dir := memcluster.Mkdir(t, c, eggs.Root, "dir")
+		memcluster.Put(t, c, dir, "kept", 10)
+		// exist returns a time at which a file existed. Its inode is in the directory's shard, or in that of far.
+		exist := func(name string, createdIn eggs.InodeID) eggs.Time {
+			memcluster.Put(t, c, createdIn, name, 10)
+			require.NoError(t, c.Rename(bg, createdIn, name, dir, name, false))
+			then := pause()
+			require.NoError(t, c.Unlink(bg, dir, name, 0))
+			return then
+		}
+		before := pause()
+		expired := exist("expired", dir)
+		time.Sleep(2 * time.Hour)
+		collectAll(t, newCollector(c))
+		between := pause()
+		purged := []eggs.Time{exist("core", dir), exist("moved", far)}
+		for _, name := range []string{"moved", "core"} {
+			_, err := newCollector(c).CollectNow(bg, dir, name)
+			require.NoError(t, err)
+		}
+
+		wantListed(t, c, dir, before, "kept")
+		wantListed(t, c, dir, between, "kept")
+		for _, at := range append(purged, expired) {
+			wantListed(t, c, dir, wantRefused(t, c, dir, at), "kept")
+		}
+		if next := wantRefused(t, c, dir, expired); next > between {
+			t.Errorf("the next complete time is %v, want one before %v", next, between)
+		}
+	})
+}
+
 // TestThinnedTimeIsListed: a thinned version gives its time to the one before it, and no time is refused.
 func TestThinnedTimeIsListed(t *testing.T) {
 	inBubble(t, memcluster.Policy(100*time.Hour, 0), func(t *testing.T, _ *memcluster.World, c *client.Client) {

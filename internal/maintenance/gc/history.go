@@ -330,7 +330,7 @@ func (h *history) drop(ctx context.Context, e *wire.SnapshotEdge, c *wire.Cleara
 		RemoveSnapshotEdge: &wire.RemoveSnapshotEdge{
 			Dir: uint64(h.dir), Name: e.Name, Time: e.Time,
 			Target: e.Target, Owned: e.Owned, Removed: h.removed, Clearance: c, LeaveMarker: h.outOfOrder,
-			Thinned: h.thins,
+			Thinned: h.thins, Purged: h.g.only != nil,
 		},
 	}})
 	if len(h.verbs) == batch {
@@ -410,6 +410,7 @@ func (h *history) hardUnlink(ctx context.Context, e *wire.SnapshotEdge, c *wire.
 		HardUnlink: &wire.HardUnlink{
 			Dir: uint64(h.dir), Name: e.Name, Time: e.Time,
 			Target: e.Target, Removed: h.removed, Clearance: c, LeaveMarker: h.outOfOrder, Thinned: h.thins,
+			Purged: h.g.only != nil,
 		},
 	}})
 	if refused(err) {

@@ -37,6 +37,13 @@ func (g Grants) Intersect(limit Grants) (mode uint32, l ACL) {
 	return g.intersect(g.effective(), limit.effective())
 }
 
+// Within reports whether g grants nobody more than limit does, and has no set-id bit that limit lacks.
+func (g Grants) Within(limit Grants) bool {
+	mode, l := g.Intersect(limit)
+	ownMode, own := g.Intersect(g)
+	return mode&(limit.Mode|0o777) == ownMode && slices.Equal(l, own)
+}
+
 // intersect returns a mode and an access ACL that grant what own and theirs both do. One of them names the group of g.
 func (g Grants) intersect(own, theirs effective) (mode uint32, l ACL) {
 	group, both := class{Group, g.GID}, map[class]uint32{}

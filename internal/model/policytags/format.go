@@ -29,10 +29,7 @@ func Format(p *wire.Policies) []Tag {
 		}
 		return Tag{name, value}
 	}
-	files, versions := "write-once", "protected"
-	if p.GetFiles().GetChangeable() {
-		files = "changeable"
-	}
+	versions := "protected"
 	if p.GetVersions().GetDeletable() {
 		versions = "deletable"
 	}
@@ -46,7 +43,7 @@ func Format(p *wire.Policies) []Tag {
 		tag("span", p.GetSpan() != nil, formatSpans(p.GetSpan())),
 		tag("inline", p.GetInline() != nil, formatSize(uint64(p.GetInline().GetMaxSize()))),
 		tag("cell", p.GetStripe() != nil, formatSize(uint64(p.GetStripe().GetCellSize()))),
-		tag("files", p.GetFiles() != nil, files),
+		tag("files", p.GetFiles() != nil, FilesValue(p.GetFiles())),
 		tag("versions", p.GetVersions() != nil, versions),
 		limit("quota", quota.GetMaxBytes(), formatSize(quota.GetMaxBytes())),
 		limit("files", quota.GetMaxFiles(), fmt.Sprint(quota.GetMaxFiles())),
@@ -54,6 +51,14 @@ func Format(p *wire.Policies) []Tag {
 		limit("history", history.GetMaxBytes(), formatSize(history.GetMaxBytes())),
 		{"shards", shards},
 	}
+}
+
+// FilesValue returns the value of the tag files.
+func FilesValue(p *wire.FilesPolicy) string {
+	if p.GetChangeable() {
+		return "changeable"
+	}
+	return "write-once"
 }
 
 func formatRetention(p *wire.SnapshotPolicy) string {

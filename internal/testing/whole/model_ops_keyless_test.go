@@ -22,7 +22,7 @@ func init() {
 	})
 }
 
-// planUndelete previews the restore of an old version by its time, and that of all that its directory retains. Both
+// planUndelete previews the restore of an old version by its time, and that of the last event in its directory. Both
 // choose only versions that the model retains, and the second replaces nothing.
 func (m *model) planUndelete() {
 	want, ok := m.someVersion(isPast)
@@ -48,7 +48,7 @@ func (m *model) planUndelete() {
 	if err != nil || !slices.Equal(chosen, []eggs.InodeID{want.id}) {
 		m.failf("undelete would restore %v: %v", chosen, err)
 	}
-	o = undelete.Options{Scope: undelete.Everything, Recursive: true, Replace: true, DryRun: true}
+	o = undelete.Options{Recursive: true, Replace: true, DryRun: true}
 	o.Each = func(x undelete.Outcome) {
 		isCurrent := func(v version) bool { return v.current && v.path == x.Path }
 		if x.Err == nil && len(m.all(isCurrent)) > 0 {

@@ -101,7 +101,7 @@ func (e expectation) lacking(got homeCopy) (names []string) {
 	return names
 }
 
-// judge compares the home with the expectation, and then lets each program check its files.
+// judge compares the home with the expectation.
 func (s *story) judge(want expectation) {
 	got := s.copyOf(s.rescue)
 	for _, name := range want.lacking(got) {
@@ -120,7 +120,16 @@ func (s *story) judge(want expectation) {
 			s.tell("undelete has added %s: %.60q", name, got[name])
 		}
 	}
-	s.checkPrograms()
+	if want.lost["lab/data/table/all"] != "" && got["lab/data/table/part1"] != "" {
+		s.t.Error("the table has returned with the parts that were compacted before the accident")
+	}
+	const linked, link = "lab/data/a.dat", "lab/data/raw/same.dat"
+	if wereDeleted := want.lost[link] != "" && want.present[linked] == ""; wereDeleted {
+		s.rescue.OK(scenario.Owner, "test "+linked+" -ef "+link)
+	}
+	if want.lost["lab/data/raw/c.dat"] != "" {
+		s.rescue.Refused(scenario.Owner, "test lab/data/raw/c.dat -ef outside.dat")
+	}
 }
 
 // checkPrograms closes the databases, and runs the programs' own checks on the machine of the undelete.

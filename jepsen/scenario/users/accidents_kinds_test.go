@@ -10,18 +10,25 @@ import (
 )
 
 // furniture is the home before the programs start. Some files have an earlier version, and one was removed on purpose.
-const furniture = `mkdir -p lab/data/raw lab/data/empty src/plots backup/raw
+// Two have hard links, one of them outside lab. A job has compacted the parts of a table.
+const furniture = `mkdir -p lab/data/{raw,empty,table} backup/raw
+	for i in 1 2; do seq $i >lab/data/table/part$i; done; cat lab/data/table/part* >lab/data/table/all
 	fill() { for f; do { echo "$f"; head -c 600 /dev/urandom | base64; } >"$f"; done; }
 	fill lab/{result,draft.txt,obsolete.csv}; rm lab/obsolete.csv
 	fill lab/{1.csv,2.csv,"Anna's table.csv",result,draft.txt,notes.txt} lab/data/{a,kept,raw/b,raw/c}.dat
 	head -c 300K /dev/urandom >lab/data/large.dat; ln -s raw/b.dat lab/data/latest
+	ln lab/data/a.dat lab/data/raw/same.dat; ln lab/data/raw/c.dat outside.dat
 	cp -p lab/data/kept.dat backup; echo stale >backup/a.dat; echo stale too >backup/raw/b.dat
 	: >lab/run.sh; chmod +x lab/run.sh
-	cd src; echo 'int main(void) { return 0; }' >main.c; echo 'hello*' >.gitignore; : >log
+	sleep 1.1; find lab/data/table -name 'part*' -delete; sync .`
+
+// sourceTree is the rest of the home.
+const sourceTree = `mkdir -p src/plots; cd src
+	echo 'int main(void) { return 0; }' >main.c; echo 'hello*' >.gitignore; : >log
 	printf 'hello: hello.o\nhello.o: main.c\n\tgcc -c -o $@ main.c\nclean:\n\trm -f hello hello.o\n' >Makefile
 	git init -q --template=; git config user.name Anna; git config user.email anna@example.org
 	git config gc.autoDetach false; git add .
-	fill todo.txt plots/{1,2}.svg; sync .`
+	for f in todo.txt plots/{1,2}.svg; do echo $f >$f; done; sync .`
 
 // remedy is the beginning of a command of the users' page.
 type remedy string

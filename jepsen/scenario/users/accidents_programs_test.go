@@ -69,9 +69,7 @@ func (p *program) stop() {
 	p.busy = false
 }
 
-// furnish fills the home, and starts its programs.
-func (s *story) furnish() {
-	s.work.OK(scenario.Owner, furniture)
+func (s *story) startPrograms() {
 	repeat := func(script string, files ...string) *program {
 		p := &program{s: s, files: files, step: func() error {
 			if out, err := s.work.Try(scenario.Owner, script); err != nil {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -43,7 +44,7 @@ func TestAccidents(t *testing.T) {
 		slots <- struct{}{}
 		stories.Go(func() {
 			defer func() { <-slots }()
-			t.Run(fmt.Sprint("seed=", n), func(t *testing.T) { newStory(t, n, machines).play() })
+			t.Run(fmt.Sprint("seed=", n), func(t *testing.T) { newStory(t, n, accidentOf(n), "", machines).play() })
 		})
 	}
 	stories.Wait()
@@ -81,6 +82,7 @@ type story struct {
 	accident accident
 	work     machine // runs the programs and the accident
 	rescue   machine // runs undelete and the checks
+	rights   string  // of undelete; "": any
 
 	editor, git, build *program
 	databases          []*database
@@ -90,8 +92,8 @@ type story struct {
 	clockFile    string    // of a cluster of its own
 }
 
-func newStory(t *testing.T, n uint64, machines []machine) *story {
-	s := &story{t: t, random: rand.New(rand.NewPCG(n, 0)), accident: accidentOf(n)}
+func newStory(t *testing.T, n uint64, a accident, rights string, machines []machine) *story {
+	s := &story{t: t, rights: rights, random: rand.New(rand.NewPCG(n, 0)), accident: a}
 	budget := "history=200GiB"
 	if s.accident.erased != "" {
 		machines, budget = s.startInPast(), "history=16MiB"
@@ -99,7 +101,7 @@ func newStory(t *testing.T, n uint64, machines []machine) *story {
 	i := s.random.IntN(len(machines))
 	s.work = machines[i]
 	s.rescue = machines[i^oneOf(s, 0, 0, 0, 1, 1, 2, 3)] // the same machine, the same key, or another key
-	s.work.Login = s.work.Home(t, fmt.Sprint("/home/", n), "quota=100GiB", budget)
+	s.work.Login = s.work.Home(t, fmt.Sprint("/home/", n, strings.ReplaceAll(rights, " ", "-")), "quota=100GiB", budget)
 	s.rescue.T, s.rescue.Path, s.rescue.Dir = t, s.work.Path, s.rescue.Mount+s.work.Path
 	s.tell("%s=%d: she works on the machine with %s", seed.Variable, n, s.work.name)
 	return s
@@ -135,21 +137,16 @@ func (s *story) pause(seconds ...time.Duration) { time.Sleep(oneOf(s, seconds...
 
 func (s *story) play() {
 	defer s.stopPrograms()
+	s.work.OK(scenario.Owner, sourceTree)
 	s.furnish()
-	if s.accident.erased != "" {
-		s.work.OK(scenario.Owner, "head -c 20M /dev/urandom >"+s.accident.erased)
-	}
+	s.startPrograms()
 	s.pause(1, 2)
 	lastMoment := s.vacate()
 	s.pause(2) // the least age of a lost file
 	before := s.copyOf(s.work)
 	lastMoment()
 
-	s.tell("the accident, in %s: %s", s.accident.dir, s.accident.script)
-	s.began = time.Now()
-	s.work.OK(scenario.Owner, "cd "+s.accident.dir+"; "+s.accident.script)
-	s.ended = time.Now()
-
+	s.cause()
 	s.workOn()
 	if s.accident.erased != "" {
 		s.awaitBudget()
@@ -157,4 +154,21 @@ func (s *story) play() {
 	want := s.expect(before, s.copyOf(s.work))
 	s.undelete(want)
 	s.judge(want)
+	s.checkPrograms()
+}
+
+// furnish fills the home.
+func (s *story) furnish() {
+	s.work.OK(scenario.Owner, furniture)
+	if s.accident.erased != "" {
+		s.work.OK(scenario.Owner, "head -c 20M /dev/urandom >"+s.accident.erased)
+	}
+}
+
+// cause runs the accident.
+func (s *story) cause() {
+	s.tell("the accident, in %s: %s", s.accident.dir, s.accident.script)
+	s.began = time.Now()
+	s.work.OK(scenario.Owner, "cd "+s.accident.dir+"; "+s.accident.script)
+	s.ended = time.Now()
 }

@@ -25,7 +25,7 @@ func (s *story) undelete(want expectation) {
 		}
 	}
 	setup := "cd " + dir + "; export EGGS_CLUSTER=" + strings.Join(s.rescue.Cluster.Addrs(), ",")
-	rights := oneOf(s, "no key", "no key", "a key", "a key and absolute paths")
+	rights := cmp.Or(s.rights, oneOf(s, "no key", "no key", "a key", "a key and absolute paths"))
 	if rights != "no key" {
 		setup += " EGGS_KEY_FILE=" + s.rescue.Top + "/user.key"
 	}

@@ -35,6 +35,7 @@ func TestUsersWithoutKey(t *testing.T) {
 		{"relative", relativePathsWithKey},
 		{"hidden", hiddenEntries},
 		{"expired", expiredTime},
+		{"same", sameWithAndWithoutKey},
 		{"s3", s3MetadataReturns},
 		{"removed", inRemovedDirectory},
 		{"wal", mistakeInWALMode},

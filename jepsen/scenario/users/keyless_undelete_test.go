@@ -2,6 +2,7 @@ package users
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 
 	"eggsfs/internal/testing/needs"
@@ -15,7 +16,7 @@ func relativePathsWithKey(l scenario.Login) {
 	l = l.WithKey()
 	l.OK(scenario.Owner,
 		`mkdir d; echo 1 >d/old; echo 2 >d/f; was=$(stat -c %i d/f); rm d/old; sleep 1.1; echo >d/g; rm d/f d/g
-		cd d; eggs undelete -r ../d; test "$(stat -c %i f)" = $was; cat old`, "(?m)^../d/f$", "\n1\n$")
+		cd d; eggs undelete -r ../d; test "$(stat -c %i f)" = $was; cat f`, "(?m)^../d/f$", "\n2\n$")
 	cluster := "eggs --cluster " + l.Cluster.Node(0).Addr
 	l.OK(scenario.Owner,
 		"rm d/f; "+cluster+" undelete d/f; rm d/f; "+cluster+" undelete "+l.Path+"/d/f; cat d/f", "\n2\n$")
@@ -46,7 +47,33 @@ func expiredTime(l scenario.Login) {
 	l.Refused(scenario.Owner, "ls d/.snapshot/$(cat at)/sub", "Input/output error")
 	put := "eggs --cluster " + l.Cluster.Node(0).Addr + " put -r --delete d/.snapshot/$(cat at)/. " + l.Path + "/copy"
 	l.WithKey().Refused(scenario.Owner, put, "sub: input/output error")
-	l.OK(scenario.Owner, "eggs undelete -r --at $(cat at) d; cat copy/sub/expired d/sub/*", "\n1\n2\n$")
+	l.OK(scenario.Owner, "eggs undelete -r --at $(cat at) d || echo exit $?; cat copy/sub/expired d/sub/*",
+		"d/sub: .*may lack entries", "\nexit 6\n1\n2\n$")
+}
+
+// sameWithAndWithoutKey: a project returns with its tag files and its hard links, and what was moved returns as a copy.
+func sameWithAndWithoutKey(top scenario.Login) {
+	for i, l := range []scenario.Login{top, top.WithKey()} {
+		l = l.Home(l.T, fmt.Sprint(top.Path, "/", i))
+		l.OK(scenario.Owner, `mkdir -p p/sub; eggs policy set p files=changeable
+			echo 1 >p/log; ln p/log p/sub/b; ln p/log p/sub/c; ln -s log p/latest; sleep 1.1; date -u +%FT%T.%NZ >at`)
+		const check = "; echo 2 >>p/log; cat p/sub/b p/sub/c p/latest"
+		for _, accident := range []string{
+			"rm -r p; eggs undelete -r p",
+			"rm -r p; eggs undelete -r --at $(cat at) p",
+			"echo other >p/log; mv p/latest p/previous; ln -s x p/latest; eggs undelete -r --at $(cat at) --replace p",
+			"rm -r p; eggs undelete -r --at $(cat at) p; date -u +%FT%T.%NZ >at; mv p q; eggs undelete -r --at $(cat at) p",
+		} {
+			l.OK(scenario.Owner, accident+check, "\n1\n2\n1\n2\n1\n2\n$")
+			l.OK(scenario.Owner, "echo 1 >p/log; sleep 1.1; date -u +%FT%T.%NZ >at")
+		}
+		l.OK(scenario.Owner, "mv q/log q/renamed; eggs undelete q/log; cat q/log q/renamed", "\n1\n1\n$")
+		l.OK(scenario.Owner, "echo 3 >x; ln x y; rm x y; eggs undelete x y; test x -ef y")
+
+		l.Refused(scenario.Owner, `bash -c 'mkdir u; exec >u/out; echo half; kill -9 $$'`)
+		l.Await("eggs snapshots u/out | grep unfinished")
+		l.OK(scenario.Owner, "eggs undelete -r u; test ! -e u/out", "(?s)unfinished files .* eggs undelete u/out\n")
+	}
 }
 
 // s3MetadataReturns: the gateway's checksums hold only for the file that they name, so a copy had none. One that was

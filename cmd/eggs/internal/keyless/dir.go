@@ -130,12 +130,16 @@ func (d *Dir) Versions(ctx context.Context, name string) (all []undelete.Version
 	return all, err
 }
 
-// EntriesAt implements undelete.Dir. It lists what remains, also after other versions of that time have expired.
-func (d *Dir) EntriesAt(_ context.Context, at eggs.Time, f func(undelete.Version) error) error {
+// EntriesAt implements undelete.Dir.
+func (d *Dir) EntriesAt(_ context.Context, at eggs.Time, _ undelete.Dir, f func(undelete.Version) error) (bool, error) {
 	if err := awaitPast(at); err != nil {
-		return Fail("list", d.path, err)
+		return false, Fail("list", d.path, err)
 	}
-	entries, err := os.ReadDir(d.pathIn(at.String()+fileattr.PartialSuffix, ""))
+	entries, err := os.ReadDir(d.PathAt(at, ""))
+	isComplete := !errors.Is(err, unix.EIO) // an error with another cause recurs
+	if !isComplete {
+		entries, err = os.ReadDir(d.pathIn(at.String()+fileattr.PartialSuffix, ""))
+	}
 	for _, e := range entries {
 		kind := eggs.KindFile
 		switch e.Type() {
@@ -146,10 +150,10 @@ func (d *Dir) EntriesAt(_ context.Context, at eggs.Time, f func(undelete.Version
 		}
 		item := history.Item{Name: []byte(e.Name()), Target: eggs.MakeInodeID(kind, 0), From: at, To: at + 1}
 		if err := f(undelete.Version{Item: item}); err != nil {
-			return err
+			return false, err
 		}
 	}
-	return Fail("list", d.path, err)
+	return isComplete, Fail("list", d.path, err)
 }
 
 // Names implements undelete.Dir.

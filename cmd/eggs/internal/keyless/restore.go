@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
@@ -47,32 +46,34 @@ func (d *Dir) Restore(ctx context.Context, e undelete.Entry) (undelete.Result, e
 	if err := cmp.Or(d.open(), awaitPast(e.At), ctx.Err()); err != nil {
 		return undelete.Result{}, Fail("restore", e.Path, err)
 	}
+	linkTo, _ := e.LinkTo.(*transfer.CopiedFile)
 	copied, dir, err := d.folder.Copy(ctx, transfer.FolderCopy{
 		From: e.From.(*Dir).PathAt(e.At, string(e.Version.Name)), Name: e.Name, Replace: e.Replace, DryRun: e.DryRun,
+		LinkTo: linkTo,
 		Restamp: func(xattrs map[string][]byte, name string) (map[string][]byte, error) {
-			return d.restamp(ctx, e, xattrs, name)
+			return d.restamp(ctx, e.Version, xattrs, name)
 		},
 	})
-	res := undelete.Result{WasThere: copied.WasThere, Size: copied.Size, Lacks: copied.Lacks}
+	res := undelete.Result{WasThere: copied.WasThere, Size: copied.Size, Lacks: copied.Lacks, IsLinked: copied.IsLinked}
 	if dir != nil {
 		res.Dir = opened(e.Path, dir)
+	}
+	switch {
+	case err != nil || res.WasThere || e.DryRun:
+	case dir != nil:
+		if e.Version.Files != "" && SetFiles(dir.Handle(), e.Version.Files) != nil {
+			res.AddLack("its tag files")
+		}
+	case e.Version.Anchor != 0 && linkTo == nil:
+		res.File, err = d.folder.File(e.Name, e.Path)
 	}
 	return res, Fail("restore", e.Path, err)
 }
 
-// restamp moves the S3 gateway's valid stamps from the version of e to the file that has a name.
-func (d *Dir) restamp(ctx context.Context, e undelete.Entry, xattrs map[string][]byte, name string) (
+// restamp moves the S3 gateway's valid stamps from a version to the file that has a name.
+func (d *Dir) restamp(ctx context.Context, source undelete.Version, xattrs map[string][]byte, name string) (
 	map[string][]byte, error,
 ) {
-	source := e.Version
-	if source.State == "" { // EntriesAt has listed it
-		versions, err := e.From.Versions(ctx, string(source.Name))
-		i := slices.IndexFunc(versions, func(v undelete.Version) bool { return v.IsOf(e.At) })
-		if i < 0 {
-			return nil, cmp.Or(err, undelete.ErrNotKept)
-		}
-		source = versions[i]
-	}
 	copies, err := d.Versions(ctx, name)
 	if len(copies) == 0 {
 		return nil, cmp.Or(err, undelete.ErrNotKept)

@@ -33,6 +33,7 @@ type FolderCopy struct {
 	Name    string // of the copy
 	Replace bool   // otherwise another file with that name causes EEXIST
 	DryRun  bool
+	LinkTo  *CopiedFile // makes the name a hard link of that file if possible; may be nil
 	// Restamp moves the S3 gateway's stamps among the source's attributes to the closed file that has a name.
 	Restamp func(xattrs map[string][]byte, name string) (map[string][]byte, error)
 }
@@ -41,6 +42,7 @@ type FolderCopy struct {
 type Copied struct {
 	Size     int64
 	WasThere bool   // the name has a directory or the same file, so nothing was copied
+	IsLinked bool   // the name is a hard link of FolderCopy.LinkTo
 	Lacks    string // the attributes that the copy does not have
 }
 
@@ -110,7 +112,10 @@ func (f *Folder) Copy(ctx context.Context, o FolderCopy) (c Copied, dir *Folder,
 	case !o.Replace:
 		return c, nil, unix.EEXIST
 	}
-	if !o.DryRun {
+	if !o.DryRun && o.LinkTo != nil {
+		c.IsLinked = f.link(o.LinkTo, o.Name, present) == nil // otherwise the copy meets any error that matters
+	}
+	if !o.DryRun && !c.IsLinked {
 		c.Lacks, err = f.copyFile(ctx, from, o, present)
 	}
 	return c, nil, err

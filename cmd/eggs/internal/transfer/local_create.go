@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/client/undelete"
 )
 
 func (n *localNode) mkdir(_ context.Context, name string, like *attrs) (node, bool, error) {
@@ -50,11 +50,6 @@ func (n *localNode) allowWrites(context.Context) error {
 	return pathError("chmod", n.a.path, n.chmod(n.a.mode|0o700))
 }
 
-// tempName returns a hidden name for a file that is not complete. Package undelete knows its form.
-func tempName(name string) string {
-	return "." + name[:min(len(name), longestPart)] + "." + rand.Text()[:12]
-}
-
 // rename replaces a name by a temporary one, or removes that.
 func (n *localNode) rename(temp, name string) error {
 	err := backoff.Uninterrupted(func() error { return unix.Renameat(n.fd, temp, n.fd, name) })
@@ -78,7 +73,7 @@ type localDraft struct {
 }
 
 func (n *localNode) create(_ context.Context, name string, like *attrs, _ node) (draft, error) {
-	d := &localDraft{dir: n, temp: tempName(name), name: name, like: like}
+	d := &localDraft{dir: n, temp: undelete.DraftName(name), name: name, like: like}
 	fd, err := d.createTemp()
 	if err != nil {
 		return nil, err
@@ -176,7 +171,7 @@ func (n *localNode) linker(name string, file fileID) linkFunc {
 		if first.a.id != file {
 			return errReplaced
 		}
-		dir, temp := to.(*localNode), tempName(name)
+		dir, temp := to.(*localNode), undelete.DraftName(name)
 		link := func(name string) error {
 			return first.viaProc(func(path string) error {
 				return unix.Linkat(unix.AT_FDCWD, path, dir.fd, name, unix.AT_SYMLINK_FOLLOW)

@@ -104,7 +104,7 @@ func TestDeleteAtExpiredTime(t *testing.T) {
 		r.Surplus = func(string) {}
 		return get.Run(ctx, r)
 	})
-	s.wantErrors(err, "the earliest time that can be listed")
+	s.wantErrors(err, "the next time that can be listed")
 	for p, want := range map[string]bool{
 		"good/f": true, "good/surplus": false, "bad/expired": true, "bad/sub/surplus": true,
 	} {

@@ -3,6 +3,7 @@ package filecmd
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize"
@@ -39,7 +40,7 @@ func commandLine(command, p string, flags ...string) string {
 	if strings.HasPrefix(p, "-") {
 		flags = append(flags, "--")
 	}
-	return command + " " + strings.Join(flags, " ") + " " + display.ShellWord(p)
+	return strings.Join(slices.Concat([]string{command}, flags, []string{display.ShellWord(p)}), " ")
 }
 
 func shownTime(t eggs.Time) string { return cli.FormatChangeTime(new(t.Std().UTC())) }
@@ -69,8 +70,7 @@ func (r *undeleteReport) offerEvents(p string, report undelete.Report) {
 // printEvents prints events below a path, each with the command that undoes it.
 func (r *undeleteReport) printEvents(p string, rows []undelete.Event) {
 	var as []string
-	isRenamed := r.tree.Client != nil && !r.asked.DryRun
-	if r.asked.As != "" && isRenamed { // a key has moved its history
+	if r.hasMovedHistory() {
 		above, _ := undelete.Split(p)
 		p = undelete.Join(above, r.asked.As)
 	} else if r.asked.As != "" {
@@ -89,6 +89,32 @@ func (r *undeleteReport) printEvents(p string, rows []undelete.Event) {
 	}
 	_ = w.Flush() // a Builder does not fail
 	r.o.Say("deleted, overwritten or moved, and not restored:\n%s", strings.TrimSuffix(text.String(), "\n"))
+}
+
+// hasMovedHistory reports whether the old versions below the path are now below the name of --as.
+func (r *undeleteReport) hasMovedHistory() bool {
+	return r.asked.As != "" && r.tree.Client != nil && !r.asked.DryRun
+}
+
+// offerUnfinished lists the unfinished files below a path.
+func (r *undeleteReport) offerUnfinished(p string, report undelete.Report) {
+	if len(report.Unfinished) == 0 {
+		return
+	}
+	var text strings.Builder
+	w := cli.NewTable(&text, "WRITTEN\tSIZE\tCOMMAND")
+	for _, x := range report.Unfinished {
+		v, file := x.Version, x.Source
+		if r.hasMovedHistory() {
+			file = x.Path
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\n", shownTime(v.From), humanize.IBytes(uint64(v.Size)), r.commandFor(file))
+	}
+	_ = w.Flush() // a Builder does not fail
+	r.o.Say("unfinished files that are not restored:\n%s", strings.TrimSuffix(text.String(), "\n"))
+	if n := report.OmittedUnfinished; n > 0 {
+		r.o.Say("%s: and %s; --dry-run lists more", cli.Quoted(p), display.Count(n, "older one"))
+	}
 }
 
 // offerVersions lists old versions of a file.
