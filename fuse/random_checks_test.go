@@ -106,8 +106,11 @@ func (f *openFile) mayBeRefused() bool {
 	return !isPlainReplacement || f.foundEmpty || f.mayBeMixed || f.events[linksMidway] || f.events[unlocksMidway]
 }
 
-// wasRefusedAsNew reports whether a file may be a second writer's, which its mount shows until the last close.
-func (f *openFile) wasRefusedAsNew() bool { return f.foundEmpty && !f.changeable }
+// mayBeSecondWriter reports whether a write of a file may have been refused for another mount's, so that a link cannot
+// publish it (links.md#links).
+func (f *openFile) mayBeSecondWriter() bool {
+	return !f.changeable && (f.foundEmpty || f.events[linksMidway] || f.events[unlocksMidway])
+}
 
 // isEmpty reports whether a name has no published content.
 func (r *programRun) isEmpty(name string) bool {

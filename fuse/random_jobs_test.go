@@ -179,7 +179,7 @@ func (p *program) changeNames(call, from, to string) {
 	case result.Errno == 0:
 	case result.Errno == unix.ENOENT && mayBeAbsent, result.Errno == unix.EEXIST && call == "link" && mayBeTaken:
 	case result.Errno == unix.EBUSY && p.lockHolders[documents[0]] != nil: // locks.md#removed-and-renamed-files
-	case result.Errno == unix.EROFS && call == "link" && slices.ContainsFunc(p.files, (*openFile).wasRefusedAsNew):
+	case result.Errno == unix.EROFS && call == "link" && slices.ContainsFunc(p.files, (*openFile).mayBeSecondWriter):
 	default:
 		p.fail("the call may not fail so")
 	}
