@@ -1,11 +1,15 @@
 package main
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
+
+	"eggsfs/cmd/eggss3/gateway"
+	"eggsfs/internal/testing/require"
 )
 
-// testPrivateObjects: the grants of a bucket's ACL applied also to objects that were stored with the ACL private.
+// testPrivateObjects: a grant in a bucket's ACL reads only the objects that its grantee has stored.
 func (s *server) testPrivateObjects(t *testing.T) {
 	const private = "\nx-amz-acl: private"
 	owner, writer, other := s.addUser(t, "host"), s.addUser(t, "writer"), s.addUser(t, "other")
@@ -17,18 +21,25 @@ func (s *server) testPrivateObjects(t *testing.T) {
 	writer.expect(t, 200, "PUT /open/put"+private, "x")
 	writer.expect(t, 200, "PUT /open/query?x-amz-acl=bucket-owner-full-control", "x")
 	writer.expect(t, 200, "PUT /open/folder/"+private, "")
-	writer.expect(t, 200, "PUT /open/copy\nx-amz-copy-source: open/plain"+private, "")
+	writer.expect(t, 200, "PUT /open/copy\nx-amz-copy-source: open/put"+private, "")
 	writer.expect(t, 200, "PUT /open/inherited\nx-amz-copy-source: open/put\nx-amz-metadata-directive: REPLACE", "")
 	writer.complete(t, "/open/parts", private, "")
 	writer.expect(t, 200, "PUT /open/later", "x")
 	writer.expect(t, 200, "PUT /open/later?acl"+private, "")
 	s.post(t, "open", "key=form", "acl=private")
-	for _, key := range []string{"earlier", "put", "query", "folder/", "copy", "inherited", "parts", "later", "form"} {
+	writer.expect(t, 200, "PUT /open/own", "x")
+	writer.expect(t, 200, "PUT /open/own-copy\nx-amz-copy-source: open/own", "")
+	writer.complete(t, "/open/own-parts", "", "")
+	writer.expect(t, 403, "PUT /open/plain?acl"+private, "") // which would make it the writer's
+	for _, key := range []string{
+		"earlier", "plain", "put", "query", "folder/", "copy", "inherited", "parts", "later", "form", "own", "own-copy",
+		"own-parts",
+	} {
 		s.expectAnonymous(t, 403, "GET /open/"+key)
 		other.expectReads(t, 403, "open/"+key, "others")
 		owner.expect(t, 200, "GET /open/"+key, "")
 		s.expect(t, 200, "GET /open/"+key, "")
-		if key != "earlier" && key != "form" {
+		if key != "earlier" && key != "plain" && key != "form" {
 			writer.expect(t, 200, "GET /open/"+key, "")
 		}
 	}
@@ -40,10 +51,10 @@ func (s *server) testPrivateObjects(t *testing.T) {
 		other.expect(t, 403, request, "")
 		s.expectAnonymous(t, 403, request)
 	}
-	s.expectAnonymous(t, 200, "GET /open/plain")
-	other.expectReads(t, 200, "open/plain", "others")
+	s.expectAnonymous(t, 200, "GET /open")
 	owner.expect(t, 200, "PUT /open/query", "x")
-	s.expectAnonymous(t, 200, "GET /open/query")
+	s.expectAnonymous(t, 403, "GET /open/query")
+	writer.expect(t, 403, "GET /open/query", "")
 
 	owner.expect(t, 204, "PUT /open?policy", policyOf("Allow * GetObject open/put")) // as in S3, a policy overrides it
 	s.expectAnonymous(t, 200, "GET /open/put")
@@ -101,4 +112,28 @@ func (s *server) testRecreatedBucket(t *testing.T) {
 	s.expect(t, 409, "PUT /again",
 		"<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value>b</Value></Tag></Tags></CreateBucketConfiguration>")
 	s.addUser(t, "rival").expect(t, 409, "PUT /again", "").has(t, "BucketAlreadyExists")
+}
+
+// TestBucketInRegion: CreateBucket needs no location, which rclone does not send, and refuses that of another region.
+func TestBucketInRegion(t *testing.T) {
+	s := startServer(t, "--region", "lab")
+	s.expect(t, 400, "PUT /signed-elsewhere", "")
+	s.region = "lab"
+	in := func(region string) string {
+		return "<CreateBucketConfiguration><LocationConstraint>" + region +
+			"</LocationConstraint></CreateBucketConfiguration>"
+	}
+	s.expect(t, 200, "PUT /named", in("lab"))
+	s.expect(t, 400, "PUT /elsewhere", in("eu-west-1"))
+	s.expect(t, 200, "PUT /plain", "")
+	s.expect(t, 200, "PUT /public\nx-amz-acl: public-read", "")
+	s.expect(t, 409, "PUT /plain", "").has(t, "BucketAlreadyOwnedByYou")
+
+	rows, err := gateway.DescribeBuckets(t.Context(), gateway.New(s.w.Client(), "/", slog.Default()))
+	require.NoError(t, err)
+	for _, r := range rows {
+		if isFlagged := len(r.ReadGrantees) > 0; isFlagged != (r.Name == "public") {
+			t.Errorf("%s grants READ to %q", r.Name, r.ReadGrantees)
+		}
+	}
 }

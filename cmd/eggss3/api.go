@@ -39,7 +39,7 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 		// versitygw requires a root account. Its credentials are never disclosed.
 		root: middlewares.RootUserConfig{Access: rand.Text(), Secret: rand.Text()},
 	}
-	b.Authorize, b.AuthorizePrivate = a.authorizeAction, a.authorizePrivate
+	b.Authorize, b.AuthorizeRead = a.authorizeAction, a.authorizeRead
 	options := []s3api.Option{
 		s3api.WithConcurrencyLimiter(0, math.MaxInt32), s3api.WithMpMaxParts(maxParts), s3api.WithKeepAlive(),
 		s3api.WithQuiet(), s3api.WithHostStyle(s.domain),
@@ -92,8 +92,8 @@ func (a *api) route(ctx fiber.Ctx) error {
 	case o.of != oneBucket:
 	case o.name == "PostObject" && ctx.Get(copySourceHeader) == "":
 		return a.postObject(a.routed(ctx))
-	case o.name == "CreateBucket" && hasBucketACL(ctx) && ctx.Get(copySourceHeader) == "":
-		return a.createWithACL(a.routed(ctx))
+	case o.name == "CreateBucket" && ctx.Get(copySourceHeader) == "":
+		return a.createBucket(a.routed(ctx))
 	case o.selector == "acl" && o.method == fiber.MethodPut:
 		return a.putBucketACL(a.routed(ctx))
 	case o.selector == "policy" && o.method == fiber.MethodPut:

@@ -87,29 +87,33 @@ func (a *api) hasPolicy(ctx context.Context, bucket string) (bool, error) {
 // noGrant is a permission that no ACL grants, so that only the policy decides.
 const noGrant auth.Permission = ""
 
-// authorizePrivate implements gateway.Gateway.AuthorizePrivate.
-func (a *api) authorizePrivate(ctx context.Context, bucket, key, writer string) error {
+// authorizeRead implements gateway.Gateway.AuthorizeRead.
+func (a *api) authorizeRead(ctx context.Context, bucket, key, writer string) error {
 	c := ctx.Value(callerKey{}).(*caller)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if utils.ContextKeyPublicBucket.IsSet(c) {
-		if operationOf(c).selector == "" {
-			return a.authorizePublic(c, auth.GetObjectAction, noGrant, bucket, key)
-		}
-		return nil // no ACL grants other reads to an anonymous request
+	isPublic := utils.ContextKeyPublicBucket.IsSet(c)
+	account := accountOf(ctx)
+	isExempt := account.Role == auth.RoleAdmin || account.Access == writer
+	if isExempt && !isPublic {
+		return nil
 	}
-	account := utils.ContextKeyAccount.Get(c).(auth.Account)
-	if account.Role == auth.RoleAdmin || account.Access == writer {
+	acl, err := a.backend.bucketACL(ctx, bucket)
+	actsAsUser := acl.Owner == "" && hasPerson(ctx)
+	switch {
+	case err != nil:
+		return err
+	case isPublic && operationOf(c).selector == "" && grants(acl, "", auth.PermissionRead):
+		return a.authorizePublic(c, auth.GetObjectAction, noGrant, bucket, key)
+	case isPublic: // no other grant lets an anonymous request read
+		return nil
+	case acl.Owner == account.Access, actsAsUser:
 		return nil
 	}
 	if has, err := a.hasPolicy(ctx, bucket); has || err != nil { // for an account, a policy replaces the ACL
 		return err
 	}
-	acl, err := a.backend.bucketACL(ctx, bucket)
-	if needsNoGrant := acl.Owner == "" && hasPerson(ctx); err == nil && !needsNoGrant && acl.Owner != account.Access {
-		err = s3err.GetAPIError(s3err.ErrAccessDenied)
-	}
-	return err
+	return s3err.GetAPIError(s3err.ErrAccessDenied)
 }
 
 // currentActions are the actions for the current object of requests that can name a version, by method and

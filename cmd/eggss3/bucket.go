@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/dustin/go-humanize"
@@ -38,7 +39,8 @@ func bucketListCommand(s *settings) *cobra.Command {
 With until-deleted they stay until a client or a lifecycle rule deletes them.
 A budget for old versions (the policy history) can shorten any other retention. It is named on
 standard error, and in JSON as budget_bytes. So is a bucket policy's variable or unsupported
-condition key, which an earlier release has accepted: in JSON as unsupported_in_policy.
+condition key, which an earlier release has accepted: in JSON as unsupported_in_policy. So are
+the grantees of READ in an ACL, who can list the bucket but not read its objects: read_grantees.
 
 ` + exitCodes,
 		RunE: withClient(s, func(ctx context.Context, c *client.Client, _ []string) error {
@@ -64,6 +66,10 @@ condition key, which an earlier release has accepted: in JSON as unsupported_in_
 				if r.UnsupportedInPolicy != "" {
 					fmt.Fprintf(display.Stderr, "%s: the bucket policy may not apply as it is written: "+
 						"the gateway does not support %s\n", r.Name, r.UnsupportedInPolicy)
+				}
+				if len(r.ReadGrantees) > 0 {
+					fmt.Fprintf(display.Stderr, "%s: the ACL grants READ to %s, which lists objects but reads none; "+
+						"a bucket policy can allow that\n", r.Name, strings.Join(r.ReadGrantees, ", "))
 				}
 			}
 			return err

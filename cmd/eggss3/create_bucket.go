@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/xml"
 	"errors"
 	"slices"
 	"strings"
@@ -32,9 +33,8 @@ func hasBucketACL(ctx fiber.Ctx) bool {
 	return false
 }
 
-// createWithACL serves such a request, and enables ACLs in the bucket unless the request says who owns the objects.
-// versitygw does that only for the ACL private, and refuses the others.
-func (a *api) createWithACL(r *routedRequest) error {
+// createBucket serves CreateBucket.
+func (a *api) createBucket(r *routedRequest) error {
 	name := metrics.ActionCreateBucket
 	return controllers.ProcessHandlers(a.aclController.CreateBucket, name, &controllers.Services{},
 		middlewares.BucketObjectNameValidator(a.backend),
@@ -44,13 +44,28 @@ func (a *api) createWithACL(r *routedRequest) error {
 		middlewares.VerifyV4Signature(a.root, a.accounts, a.region, false, true, false),
 		middlewares.ReadRequestBody(middlewares.CreateBucketBodyLimit),
 		middlewares.VerifyChecksums(false, false, false),
-		func(fiber.Ctx) error {
-			if r.Get(ownershipHeader) == "" {
-				r.request.Header.Set(ownershipHeader, "BucketOwnerPreferred")
-			}
-			return nil
-		},
+		enableACLs, allowNoLocation,
 	)(r)
+}
+
+// enableACLs enables ACLs in a bucket that is created with one, unless the request says who owns the objects. versitygw
+// does that only for the ACL private, and refuses the others.
+func enableACLs(ctx fiber.Ctx) error {
+	if hasBucketACL(ctx) && ctx.Get(ownershipHeader) == "" {
+		ctx.Request().Header.Set(ownershipHeader, "BucketOwnerPreferred")
+	}
+	return nil
+}
+
+// allowNoLocation accepts a request without a location, as rclone sends it. It follows the check of the signature,
+// which has named the region.
+func allowNoLocation(ctx fiber.Ctx) error {
+	var in struct{ LocationConstraint *string }
+	_ = xml.Unmarshal(ctx.BodyRaw(), &in) // the body may be empty, and the controller refuses a malformed one
+	if in.LocationConstraint == nil {
+		utils.ContextKeyAnyRegion.Set(ctx, true)
+	}
+	return nil
 }
 
 // CreateBucket resolves the grantees. In legacyRegion it also succeeds for the owner of an existing bucket, if that

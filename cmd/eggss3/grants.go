@@ -12,25 +12,30 @@ import (
 // little that a grantee of WRITE could not abort its own upload. So versitygw sees no grants in a signed request, and
 // gets those of a bucket without a policy as a policy.
 
+// objectReads are the actions that read an object. authorizeRead limits a grantee to the objects that it has stored.
+var objectReads = []auth.Action{
+	auth.GetObjectAction, auth.GetObjectVersionAction, auth.GetObjectAttributesAction,
+	auth.GetObjectVersionAttributesAction, auth.GetObjectTaggingAction, auth.GetObjectVersionTaggingAction,
+	auth.GetObjectLegalHoldAction, auth.GetObjectRetentionAction,
+}
+
 // grantedActions are the actions that the permissions of an ACL allow to an account. Those that lock or destroy a
 // version also need WRITE_ACP, which authorizeAction checks.
 var grantedActions = map[auth.Permission][]auth.Action{
-	auth.PermissionRead: {
+	auth.PermissionRead: append([]auth.Action{
 		auth.ListBucketAction, auth.ListBucketVersionsAction, auth.ListBucketMultipartUploadsAction,
-		auth.ListMultipartUploadPartsAction, auth.GetObjectAction, auth.GetObjectVersionAction,
-		auth.GetObjectAttributesAction, auth.GetObjectVersionAttributesAction, auth.GetObjectTaggingAction,
-		auth.GetObjectVersionTaggingAction, auth.GetObjectLegalHoldAction, auth.GetObjectRetentionAction,
+		auth.ListMultipartUploadPartsAction,
 		auth.GetBucketLocationAction, auth.GetBucketVersioningAction, auth.GetBucketObjectLockConfigurationAction,
 		auth.GetBucketTaggingAction, auth.GetBucketCorsAction, auth.GetBucketOwnershipControlsAction,
 		auth.GetBucketWebsiteAction,
-	},
-	auth.PermissionWrite: {
+	}, objectReads...),
+	auth.PermissionWrite: append([]auth.Action{
 		auth.PutObjectAction, auth.AbortMultipartUploadAction, auth.DeleteObjectAction, auth.DeleteObjectVersionAction,
 		auth.PutObjectAclAction, auth.PutObjectTaggingAction, auth.PutObjectVersionTaggingAction,
 		auth.DeleteObjectTaggingAction, auth.DeleteObjectVersionTaggingAction, auth.PutObjectLegalHoldAction,
 		auth.PutObjectRetentionAction, auth.PutBucketObjectLockConfigurationAction,
 		auth.PutBucketPolicyAction, // for which putPolicy requires WRITE_ACP too
-	},
+	}, objectReads...),
 	auth.PermissionReadAcp:  {auth.GetBucketAclAction, auth.GetObjectAclAction},
 	auth.PermissionWriteAcp: {auth.PutBucketAclAction},
 }

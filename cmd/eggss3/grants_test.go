@@ -17,14 +17,25 @@ func TestGrants(t *testing.T) {
 	upload := "/bkt/b?uploadId=" + writer.expect(t, 200, "POST /bkt/b?uploads", "").element("UploadId")
 	reads := []string{
 		"GET /bkt", "HEAD /bkt", "GET /bkt?versions", "GET /bkt?uploads", "GET /bkt?location", "GET /bkt?versioning",
-		"GET /bkt/a", "GET /bkt/a?versionId=" + id, "GET /bkt/a?tagging", "GET " + upload,
-		"GET /bkt/a?attributes\nx-amz-object-attributes: ETag",
+		"GET " + upload,
 	}
 	for _, request := range reads {
 		reader.expect(t, 200, request, "")
 		writer.expect(t, 403, request, "")
 	}
-	reader.expectReads(t, 200, "bkt/a", "mine")
+	ownID := writer.expect(t, 200, "PUT /bkt/own", "x").header.Get(versionHeader)
+	for _, query := range []string{"", "?versionId=ID", "?tagging", "?attributes\nx-amz-object-attributes: ETag"} {
+		for _, account := range []*server{reader, writer, manager} {
+			account.expect(t, 403, "GET /bkt/a"+strings.Replace(query, "ID", id, 1), "")
+		}
+		writer.expect(t, 200, "GET /bkt/own"+strings.Replace(query, "ID", ownID, 1), "")
+	}
+	reader.expectReads(t, 403, "bkt/a", "mine")
+	owner.expect(t, 200, "PUT /bkt/shared", "x")
+	writer.expect(t, 200, "PUT /bkt/shared", "y")
+	owner.expect(t, 200, "PUT /bkt/shared", "z")
+	writer.expect(t, 403, "GET /bkt/shared", "")
+	writer.expect(t, 204, "DELETE /bkt/shared", "")
 	for _, x := range []struct {
 		status  int
 		request string

@@ -52,6 +52,7 @@ type server struct {
 	w      *memcluster.World
 	listen string
 	access string // the account that signs requests
+	region string // for which it does; default: legacyRegion
 }
 
 // startServer starts a gateway on a cluster in memory, and then adds its account. The gateway must stop without an

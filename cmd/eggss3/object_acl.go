@@ -12,7 +12,7 @@ import (
 )
 
 // Objects have no grants of their own. Each belongs to the owner of its bucket, as in S3 when ACLs are disabled. The
-// grants of the bucket's ACL apply to it, unless it was stored with a canned ACL.
+// grants of the bucket's ACL read only the objects that their grantee has stored.
 
 // hasCannedACL reports whether a write has a canned ACL, in a header or in a presigned URL. refuseUnsupported accepts
 // only private ones.

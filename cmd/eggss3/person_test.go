@@ -311,7 +311,7 @@ func (x site) testAdminsGrants() {
 		x.admin.send(x.T, "PUT /"+bucket+"?ownershipControls",
 			"<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>")
 		x.admin.send(x.T, "PUT /"+bucket+grant[0], grant[1])
-		x.admin.expectAnonymous(x.T, 200, "GET /"+bucket+"/public")
+		x.admin.expectAnonymous(x.T, map[string]int{"by-policy": 200, "by-acl": 403}[bucket], "GET /"+bucket+"/public")
 		x.admin.expectAnonymous(x.T, 403, "GET /"+bucket+"/private")
 		x.ben.expect(x.T, 200, "PUT /"+bucket+"/public", "y")
 		x.ben.expect(x.T, 403, "GET /"+bucket+"/private", "")

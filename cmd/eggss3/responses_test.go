@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -80,14 +82,32 @@ func (s *server) testEncoding(t *testing.T) {
 	s.expect(t, 200, "GET /odd?encoding-type=url&prefix=a%2B%20&list-type=2", "").has(t, "<Prefix>a%2B+</Prefix>")
 }
 
+// testOddMarker: a list goes on after a key that XML cannot represent.
+func (s *server) testOddMarker(t *testing.T) {
+	s.expect(t, 200, "PUT /markers", "")
+	bucket, err := s.w.Client().Walk(t.Context(), "/markers")
+	require.NoError(t, err)
+	for _, name := range []string{"a\xc0", "a\xc3\xa9"} { // the second sorts before the replacement character
+		memcluster.Put(t, s.w.Client(), bucket.ID, name, 1)
+	}
+	for _, query := range []string{"", "&encoding-type=url", "&delimiter=%2F"} {
+		marker := s.expect(t, 200, "GET /markers?max-keys=1"+query, "").element("NextMarker")
+		next := s.expect(t, 200, "GET /markers?marker="+url.QueryEscape(marker), "")
+		if got := next.element("Key"); got != "aé" {
+			t.Errorf("with %q, the marker %q is followed by %q", query, marker, got)
+		}
+	}
+}
+
 // testErrorHeaders: status 304 had no ETag, a delete marker was not named, and a copy could end with status 304.
 func (s *server) testErrorHeaders(t *testing.T) {
 	s.expect(t, 200, "PUT /kept", "")
 	s.expect(t, 200, "PUT /kept?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
-	etag := s.expect(t, 200, "PUT /kept/a", "a").header.Get("ETag")
+	etag := s.expect(t, 200, "PUT /kept/a\nCache-Control: max-age=60", "a").header.Get("ETag")
 	s.expect(t, 412, "PUT /kept/b\nx-amz-copy-source: kept/a\nx-amz-copy-source-if-none-match: "+etag, "")
-	if got := s.expect(t, 304, "GET /kept/a\nIf-None-Match: "+etag, "").header.Get("ETag"); got != etag {
-		t.Errorf("status 304 has the ETag %q", got)
+	h := s.expect(t, 304, "GET /kept/a\nIf-None-Match: "+etag, "").header
+	if h.Get("ETag") != etag || h.Get("Cache-Control") != "max-age=60" {
+		t.Errorf("status 304 has the headers %v", h)
 	}
 	marker := s.expect(t, 204, "DELETE /kept/a", "").header.Get("x-amz-version-id")
 	for request, status := range map[string]int{"GET /kept/a": 404, "HEAD /kept/a?versionId=" + marker: 405} {

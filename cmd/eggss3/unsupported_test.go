@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/md5"
 	"encoding/base64"
 	"io"
@@ -49,7 +50,7 @@ func (s *server) send(t *testing.T, request, body string) reply {
 	r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 	key := aws.Credentials{AccessKeyID: s.access, SecretAccessKey: testSecret}
-	require.NoError(t, signer.SignHTTP(t.Context(), key, r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now()))
+	require.NoError(t, signer.SignHTTP(t.Context(), key, r, "UNSIGNED-PAYLOAD", "s3", cmp.Or(s.region, legacyRegion), time.Now()))
 	return roundTrip(t, r)
 }
 
@@ -96,6 +97,7 @@ func TestRequests(t *testing.T) {
 	t.Run("last chunk", s.testLastChunk)
 	t.Run("encoding", s.testEncoding)
 	t.Run("error headers", s.testErrorHeaders)
+	t.Run("odd marker", s.testOddMarker)
 	t.Run("parts", s.testParts)
 	t.Run("lifecycle", s.testLifecycle)
 	t.Run("headers v2", s.testHeadersV2)

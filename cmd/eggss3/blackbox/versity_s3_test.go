@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -39,6 +40,10 @@ change-bucket-owner) exec %[1]s bucket chown "$owner" "$bucket" %[2]s ;;
 esac
 exit 1
 `
+
+// failedAtFolderKey matches the error of a test that runs its scenario for several keys, and has passed it for those
+// before the one that ends with a slash.
+var failedAtFolderKey = regexp.MustCompile(`^\S+/: `)
 
 // TestVersity runs versitygw's own tests of S3, and fails unless those of testdata/versity.txt fail, and only those.
 func TestVersity(t *testing.T) {
@@ -78,13 +83,19 @@ func TestVersity(t *testing.T) {
 		err := runSafely(tests[name], conf)
 		mu.Lock()
 		defer mu.Unlock()
-		switch _, fails := expected[name]; {
+		_, fails := expected[name]
+		_, hasFolderKey := expected[name+"/"]
+		switch {
+		case hasFolderKey && !failedAtFolderKey.MatchString(fmt.Sprint(err)):
+			t.Errorf("%s: %v, want a failure only for the key that ends with a slash", name, err)
+		case hasFolderKey:
 		case err != nil && !fails:
 			t.Errorf("%s: %v", name, err)
 		case err == nil && fails:
 			t.Errorf("%s passes: strike it from testdata/versity.txt", name)
 		}
 		delete(expected, name)
+		delete(expected, name+"/")
 	}
 	slices.Sort(alone)
 	slices.Reverse(alone) // ListBuckets_with_prefix fails if the tenth bucket is among its own

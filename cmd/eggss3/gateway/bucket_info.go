@@ -3,6 +3,10 @@ package gateway
 import (
 	"context"
 	"fmt"
+	"slices"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/versity/versitygw/auth"
 
 	"eggsfs/cmd/eggss3/lifecycle"
 	"eggsfs/eggs"
@@ -20,6 +24,8 @@ type BucketInfo struct {
 	BudgetBytes int64 `json:"budget_bytes,omitempty"`
 	// UnsupportedInPolicy names what an earlier release has accepted in the bucket policy, and is refused now.
 	UnsupportedInPolicy string `json:"unsupported_in_policy,omitempty"`
+	// ReadGrantees are the other accounts to which the ACL grants READ, which reads no object. "*" is everybody.
+	ReadGrantees []string `json:"read_grantees,omitempty"`
 }
 
 // DescribeBuckets lists all buckets by name.
@@ -45,9 +51,24 @@ func DescribeBuckets(ctx context.Context, g *Gateway) ([]BucketInfo, error) {
 		all = append(all, BucketInfo{
 			Name: b.Name, Owner: b.owner, Versioning: string(s.versioningNow()), Retention: retentionText(p.Snapshot),
 			BudgetBytes: budget, UnsupportedInPolicy: UnsupportedInPolicy([]byte(s.Policy)),
+			ReadGrantees: readGrantees(s),
 		})
 	}
 	return all, nil
+}
+
+func readGrantees(s *settings) (keys []string) {
+	acl, _ := auth.ParseACL(s.ACL) // readSettings has checked it
+	for _, g := range acl.Grantees {
+		if g.Type == types.TypeGroup {
+			g.Access = everyone
+		}
+		reads := g.Permission == auth.PermissionRead || g.Permission == auth.PermissionFullControl
+		if reads && g.Access != s.owner && !slices.Contains(keys, g.Access) {
+			keys = append(keys, g.Access)
+		}
+	}
+	return keys
 }
 
 // budgetOver returns the smallest budget that can shorten the retention p of a directory, or 0.

@@ -45,7 +45,7 @@
 //	user.s3.meta.NAME                    the same, where NAME is "mime_type" or begins with "s3."
 //	user.s3.long-meta                    those whose NAME is too long for an attribute, as a URL's query
 //	user.s3.tags                         the tags, as a URL's query
-//	user.s3.private                      the account that stored the object with a private ACL
+//	user.s3.private                      the account that stored the object as a guest, or with a private ACL
 //	user.s3.etag                         the ETag and, after a space, the inode for which it holds
 //	user.s3.checksum                     algorithm, type and value of x-amz-checksum, and the inode
 //	user.s3.parts                        the multipart upload that made the object, their sizes, and the inode

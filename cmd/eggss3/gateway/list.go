@@ -113,6 +113,9 @@ func markerOf(key string) string {
 	return coded + hex.EncodeToString([]byte(key))
 }
 
+// IsCodedMarker reports whether a marker stands for a key that a client could not send back.
+func IsCodedMarker(marker string) bool { return strings.HasPrefix(marker, coded) }
+
 // fromMarker is the reverse of markerOf.
 func fromMarker(marker string) string {
 	if digits, ok := strings.CutPrefix(marker, coded); ok {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -68,7 +69,14 @@ func (g *Gateway) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) 
 	for i, o := range objects {
 		byKey[value(o.Key)] = append(byKey[value(o.Key)], i)
 	}
-	for _, key := range slices.Sorted(maps.Keys(byKey)) { // neighbours are often in one shard, and share its commits
+	// Neighbours are often in one shard, and share its commits.
+	keys := slices.SortedFunc(maps.Keys(byKey), func(a, b string) int {
+		return cmp.Or(cmp.Compare(turnOf(a), turnOf(b)), strings.Compare(a, b))
+	})
+	for n, key := range keys {
+		if n > 0 && turnOf(key) != turnOf(keys[n-1]) {
+			_ = all.Wait() // each key has an error of its own
+		}
 		list := byKey[key]
 		// Oldest first, so that no version is restored only to be deleted.
 		slices.SortStableFunc(list, func(a, b int) int { return cmp.Compare(ageRank(objects[a]), ageRank(objects[b])) })
@@ -100,6 +108,15 @@ func (g *Gateway) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) 
 	}
 	g.pruneAll(ctx, bucket, paths, owned(ctx, dirMode))
 	return out, nil
+}
+
+// turnOf orders the keys of a DeleteObjects, so that a directory is empty at its turn: files, and then the deepest
+// directories.
+func turnOf(key string) int {
+	if !strings.HasSuffix(key, "/") {
+		return math.MinInt
+	}
+	return -strings.Count(key, "/")
 }
 
 // ageRank orders the versions of a key by their likely age.
@@ -140,6 +157,13 @@ func (g *Gateway) delete(ctx context.Context, k *keyVersions, in *s3.DeleteObjec
 		e, err := g.current(ctx, k.bucket, k.key)
 		switch {
 		case errors.Is(err, s3err.GetAPIError(s3err.ErrNoSuchKey)) && in.IfMatch == nil:
+			if invalid == nil && p.folder { // a directory that is no object is still listed as a prefix
+				removed, err := g.removeUnmarked(ctx, k.bucket, p)
+				if removed {
+					d.dirs = p.dirs
+				}
+				return d, g.fail(err)
+			}
 			if !marks {
 				return d, nil
 			}

@@ -28,6 +28,13 @@ func withValidators(a *client.Attr, version string, err error) error {
 		return err
 	}
 	headers := map[string]string{"ETag": etagOf(a), "Last-Modified": modified(a).Format(http.TimeFormat)}
+	p := propsOf(a)
+	if p.CacheControl != nil {
+		headers["Cache-Control"] = *p.CacheControl
+	}
+	if p.Expires != nil {
+		headers["Expires"] = *p.Expires
+	}
 	if version != "" {
 		headers["x-amz-version-id"] = version
 	}

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"context"
 	"crypto/md5"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ import (
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/wire"
 )
 
 // TestBrokenBodies: of a body that is not what the client announced nothing appears, and the old object stays.
@@ -267,6 +269,53 @@ func TestPruneKeepsForeignDirectories(t *testing.T) {
 	}
 	memcluster.Mkdir(t, s.c, memcluster.Mkdir(t, s.c, s.bucket, "nested"), "empty")
 	require.NoError(t, s.DeleteBucket(s.ctx, "bkt"))
+}
+
+// TestDeleteOfDirectory: the delete of a key with a final slash removes an empty directory that a mount has created.
+func TestDeleteOfDirectory(t *testing.T) {
+	s := newStore(t)
+	mkdir := func(in eggs.InodeID, name string) eggs.InodeID {
+		a, err := s.c.Mkdir(bg, in, name, client.CreateOptions{Mode: 0o775, UID: 9})
+		require.NoError(t, err)
+		return a.ID
+	}
+	mkdir(s.bucket, "empty")
+	mkdir(mkdir(s.bucket, "full"), "sub")
+	require.NoError(t, s.c.SetXattr(bg, mkdir(s.bucket, "noted"), "user.x", nil, false, false))
+	require.NoError(t, s.c.SetPolicy(bg, mkdir(s.bucket, "policy"), memcluster.Policy(0, 0), 0))
+	quota := &wire.Policies{Quota: &wire.QuotaPolicy{MaxFiles: 5}}
+	require.NoError(t, s.c.SetPolicy(bg, mkdir(s.bucket, "quota"), quota, 0))
+	s.put("file", "x")
+	for _, key := range []string{"empty/", "full/", "noted/", "policy/", "quota/", "file/", "absent/"} {
+		s.delete(key)
+	}
+	mkdir(mkdir(s.bucket, "table"), "day")
+	s.put("table/day/part", "x")
+	s.deleteAll([]string{"table/", "table/day/", "table/day/part"})
+	if got := s.tree(); got != "file full/ full/sub/ policy/ quota/" {
+		t.Error(got)
+	}
+}
+
+// TestWriterOfOverwrittenObject: the account that has stored an object is not the writer of a mount's later content.
+func TestWriterOfOverwrittenObject(t *testing.T) {
+	s := newStore(t)
+	var writer string
+	s.AuthorizeRead = func(_ context.Context, _, _, w string) error {
+		writer = w
+		return nil
+	}
+	_, err := s.PutObject(context.WithValue(s.ctx, PrivateACLKey{}, true), putting("a", "x"))
+	require.NoError(t, err)
+	if s.headOf("a", ""); writer == "" {
+		t.Error("the object has no writer")
+	}
+	s.overwrite("a", func(map[string][]byte) {})
+	for range 2 { // the first computes its MD5
+		if s.headOf("a", ""); writer != "" {
+			t.Errorf("the writer of the mount's content is %q", writer)
+		}
+	}
 }
 
 // TestStalledPutBlocksNobody: of two puts with If-None-Match the first to finish wins. The first to begin reserved the

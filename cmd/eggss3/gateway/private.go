@@ -5,14 +5,16 @@ import (
 	"context"
 	"errors"
 
+	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/s3err"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
-// privateAttr marks an object that was stored with a canned ACL, all of which are private: the grants of its bucket's
-// ACL do not apply to reading it. The value is the access key of the account that stored it, or anonymousWriter.
+// privateAttr has the access key of the account that stored an object, or anonymousWriter. That account can read it
+// with a grant in the bucket's ACL. Gateways of 0.10 let all grantees read an object without it, so a canned ACL sets it
+// for the bucket's owner too.
 const privateAttr = "user.s3.private"
 
 // anonymousWriter is not a valid access key.
@@ -26,10 +28,17 @@ func writerOf(ctx context.Context) []byte {
 	return []byte(cmp.Or(accountOf(ctx).Access, anonymousWriter))
 }
 
-// markPrivate adds privateAttr to the attributes of a new object if its request asks for that. The copy of a private
-// object is private, too. It returns an S3 error.
-func markPrivate(ctx context.Context, x map[string][]byte) error {
-	if _, inherited := x[privateAttr]; inherited || ctx.Value(PrivateACLKey{}) == true {
+// markPrivate adds privateAttr to the attributes of a new object in a bucket, if its account may need a grant to read
+// it, or its request or its source is private. It returns an S3 error.
+func markPrivate(ctx context.Context, g *Gateway, bucket string, x map[string][]byte) error {
+	s, err := g.set(ctx, bucket)
+	if err != nil {
+		return err
+	}
+	account := accountOf(ctx)
+	actsAsUser := s.owner == "" && personOf(ctx) != nil
+	isGuest := account.Access != "" && account.Access != s.owner && account.Role != auth.RoleAdmin && !actsAsUser
+	if _, inherited := x[privateAttr]; isGuest || inherited || ctx.Value(PrivateACLKey{}) == true {
 		x[privateAttr] = writerOf(ctx)
 	}
 	return checkXattrSize(x)
@@ -45,10 +54,12 @@ func findReadable(ctx context.Context, g *Gateway, bucket, key, version string) 
 	if err != nil {
 		return client.Entry{}, "", err
 	}
-	if writer, private := e.Attr.Xattrs[privateAttr]; private {
-		if err := g.AuthorizePrivate(ctx, bucket, key, string(writer)); err != nil {
-			return client.Entry{}, "", err
-		}
+	var writer []byte
+	if valid(e.Attr, etagAttr) != "" { // otherwise a mount has written the content
+		writer = e.Attr.Xattrs[privateAttr]
+	}
+	if err := g.AuthorizeRead(ctx, bucket, key, string(writer)); err != nil {
+		return client.Entry{}, "", err
 	}
 	return e, id, nil
 }

@@ -55,9 +55,17 @@ func keepsUntilDeleted(ctx context.Context, c cluster, dir eggs.InodeID) (bool, 
 	return p.Snapshot == retention.UntilDeleted, err
 }
 
+// errKeptVersions is the cause of the failure of checkNoKeptVersions for a noncurrent version.
+var errKeptVersions = errors.New("the bucket has noncurrent versions")
+
+// keptVersionsRemedy is the message for errKeptVersions.
+const keptVersionsRemedy = "The bucket has noncurrent versions. Delete them by their version ids. That is allowed a " +
+	"day after they were replaced or deleted, or at once if the bucket's directory has the policy versions=deletable. " +
+	"An administrator can also purge them with 'eggs gc --now'."
+
 // checkNoKeptVersions fails with Kind NotEmpty if a bucket has versions that only retention.UntilDeleted keeps. They
-// would be erased as soon as the bucket is removed, and its clients can delete them.
-func checkNoKeptVersions(ctx context.Context, g *Gateway, bucket eggs.InodeID, now eggs.Time) error {
+// would expire once the bucket is removed, and its clients can delete them.
+func checkNoKeptVersions(ctx context.Context, g *Gateway, bucket eggs.InodeID) error {
 	if keeps, err := keepsUntilDeleted(ctx, g.c, bucket); !keeps {
 		return err
 	}
@@ -65,7 +73,7 @@ func checkNoKeptVersions(ctx context.Context, g *Gateway, bucket eggs.InodeID, n
 		if v.Current {
 			return eggs.NotEmpty
 		}
-		if v.deleted() || !retention.IsDeletable(v.ended, now) {
+		if v.deleted() {
 			return nil
 		}
 		if keeps, err := keepsUntilDeleted(ctx, g.c, v.Dir); !keeps {
@@ -74,7 +82,7 @@ func checkNoKeptVersions(ctx context.Context, g *Gateway, bucket eggs.InodeID, n
 		if history.IsRetained(g.c.History().CheckNotRetained(ctx, v.Edge)) {
 			return nil
 		}
-		return eggs.NotEmpty
+		return &eggs.Error{Kind: eggs.NotEmpty, Err: errKeptVersions}
 	}
 	var found error
 	err := walkVersions(ctx, g, bucket, "", func(_ string, all []version) bool {

@@ -4,13 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/client"
@@ -132,7 +133,7 @@ func TestRetentionOfBuckets(t *testing.T) {
 		prepare(s)
 		s.enableVersioning()
 		all, err := DescribeBuckets(bg, s.Gateway)
-		if err != nil || !slices.Equal(all, []BucketInfo{{Name: "bkt", Versioning: "Enabled", Retention: want}}) {
+		if err != nil || !reflect.DeepEqual(all, []BucketInfo{{Name: "bkt", Versioning: "Enabled", Retention: want}}) {
 			t.Errorf("%v, %v; want the retention %s", all, err, want)
 		}
 		var log strings.Builder
@@ -243,20 +244,24 @@ func TestDeleteBucketWithKeptVersions(t *testing.T) {
 	s := newStore(t)
 	s.enableVersioning()
 	s.put("a", "1")
-	file, err := s.c.Lookup(bg, s.bucket, "a")
-	require.NoError(t, err)
-	err = removeBucketDir(bg, s.c, s.w.root, "bkt", s.bucket) // as after a concurrent put
+	err := removeBucketDir(bg, s.c, s.w.root, "bkt", s.bucket) // as after a concurrent put
 	if keeps, _ := keepsUntilDeleted(bg, s.c, s.bucket); !errors.Is(err, eggs.NotEmpty) || !keeps {
 		t.Errorf("the removal of a bucket with an object: %v; it keeps its policy: %t", err, keeps)
 	}
 	require.NoError(t, s.c.Unlink(bg, s.bucket, "a", 0))
-	later := localTime() + eggs.Time(2*lifecycle.Day)
-	if err := checkNoKeptVersions(bg, s.Gateway, s.bucket, later); !errors.Is(err, eggs.NotEmpty) {
-		t.Errorf("after two days: %v", err)
+	err = s.DeleteBucket(s.ctx, "bkt")
+	if refusal, _ := errors.AsType[s3err.BucketError](err); refusal.Code != "BucketNotEmpty" ||
+		!strings.Contains(refusal.Description, "versions=deletable") {
+		t.Errorf("with a version that has just ended: %v", err)
 	}
+	_, err = gc.NewCollector(gc.Config{Client: s.w.Client()}).CollectNow(bg, s.bucket, "a")
+	require.NoError(t, err)
+	symlink, err := s.c.Symlink(bg, s.bucket, "unlisted", "a", client.CreateOptions{})
+	require.NoError(t, err)
+	require.NoError(t, s.c.Unlink(bg, s.bucket, "unlisted", 0))
 	require.NoError(t, s.DeleteBucket(s.ctx, "bkt"))
 	s.collectAfter(2 * lifecycle.Day)
-	if _, err := s.w.Client().Stat(bg, file.Target); !errors.Is(err, eggs.NotExist) {
+	if _, err := s.w.Client().Stat(bg, symlink.ID); !errors.Is(err, eggs.NotExist) {
 		t.Errorf("the version of the deleted bucket: %v", err)
 	}
 }
