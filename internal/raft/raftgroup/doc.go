@@ -61,6 +61,9 @@
 // caught up. A transfer pauses new proposals, waits for those in flight, lets the target catch up, and has it stand
 // for election. So no proposal ends Indeterminate.
 //
+// A node whose link is much slower than those of the others comes after them in each order, and moves its leaderships
+// to them; see slow_link.go.
+//
 // # A stalled log
 //
 // Raft's goroutine blocks in a write while its heartbeats go on, so raft can neither step down nor transfer. A node
@@ -99,7 +102,7 @@
 //	3 table   u8 whole, u64 incarnation, u64 version, u16 count, of each row u16 group,
 //	          u64 leader (0: the sender leads no more), u64 term; no answer
 //	4 ping    u64 incarnation, u64 version, u8 bits (1 draining, 2 send your table first, 4 relay,
-//	          the upper four a logReport),
+//	          8 the receiver is far, or in the answer the sender is slow, the upper four a logReport),
 //	          u16 count, u64 of each node that the sender reports down; the answer has the
 //	          same form
 //	5 heartbeats

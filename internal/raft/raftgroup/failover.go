@@ -104,7 +104,7 @@ func (mon *monitor) campaignInTurn(
 }
 
 // takeoverCandidates returns the nodes that may take a group over from a leader, in order: none unless a
-// majority of the voters reports the leader down. Nodes that give their leaderships away come last.
+// majority of the voters reports the leader down. Slow nodes and draining ones come last.
 func (mon *monitor) takeoverCandidates(g *Group, leader eggs.NodeID, now int64) ([]eggs.NodeID, int64) {
 	if !slices.Contains(mon.downs, leader) {
 		return nil, 0
@@ -132,15 +132,7 @@ func (mon *monitor) takeoverCandidates(g *Group, leader eggs.NodeID, now int64) 
 	if agree < m.quorum() {
 		return nil, 0
 	}
-	var able, leaving []eggs.NodeID
-	for _, v := range takeoverOrder(g.id, m.voters, leader, mon.downs) {
-		if mon.isDraining(v) {
-			leaving = append(leaving, v)
-		} else {
-			able = append(able, v)
-		}
-	}
-	return append(able, leaving...), 0
+	return mon.byFitness(takeoverOrder(g.id, m.voters, leader, mon.downs)), 0
 }
 
 // takeoverOrder is the order in which the voters of a group take over from a leader. It begins with another
@@ -164,22 +156,18 @@ func (mon *monitor) startCandidates(g *Group) ([]eggs.NodeID, time.Duration) {
 		return nil, 0
 	}
 	present := 0
-	var able, leaving []eggs.NodeID
+	var able []eggs.NodeID
 	first := mon.host.preferred(g.id, m)
 	for i := range m.voters {
 		n := m.voters[(first+i)%len(m.voters)]
 		if mon.inContact(n) {
 			present++
 		}
-		switch {
-		case slices.Contains(mon.downs, n):
-		case mon.isDraining(n):
-			leaving = append(leaving, n)
-		default:
+		if !slices.Contains(mon.downs, n) {
 			able = append(able, n)
 		}
 	}
-	able = append(able, leaving...)
+	able = mon.byFitness(able)
 	switch {
 	case present < m.quorum():
 		return nil, 0

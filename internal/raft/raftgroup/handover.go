@@ -87,7 +87,7 @@ func (h *Host) handOverAll(ctx context.Context) {
 // handOver tries the other voters in turn, except those that lack much of the log.
 func (h *Host) handOver(ctx context.Context, g *Group, l *leadership) {
 	m := g.members()
-	order := rotate(m.voters, int(g.id)/max(len(m.voters), 1))
+	order := h.monitor.byFitness(rotate(m.voters, int(g.id)/max(len(m.voters), 1)))
 	for _, n := range order {
 		if !h.canTakeOver(n) || g.lag(n, l) > closeEnough {
 			continue

@@ -35,8 +35,10 @@ type monitor struct {
 	recheckQuorum bool // the next pass checks all groups for a majority, even if all peers are in contact
 
 	handingOver atomic.Bool // leaderships are being given away, since the state store fails
+	slow        atomic.Bool // this node's link is: see slow_link.go
 
-	log logWatch
+	log   logWatch
+	links linkWatch
 }
 
 func newMonitor(h *Host) *monitor {
@@ -101,6 +103,7 @@ func (mon *monitor) pass() time.Duration {
 	logChanged, nextLogCheck := mon.watchLog(groups, peers, now)
 	if now >= mon.nextPing || changed || logChanged {
 		mon.nextPing = now + int64(t.Ping)
+		mon.judgeLinks(peers, now)
 		for _, p := range peers {
 			p.ping(now)
 		}

@@ -25,6 +25,9 @@ type peer struct {
 
 	tableAt atomic.Int64 // the same of the last ping that brought its table
 
+	findsUsFar atomic.Bool // as its last ping said
+	saysSlow   atomic.Bool // in its last answer to a ping
+
 	refusal struct { // as logged last; dialLoop's own
 		why string // it did not accept us
 		at  time.Time
@@ -56,6 +59,7 @@ type peer struct {
 	takeoverAfter  int64         // from when on its groups may be taken over
 	takeoverLogged bool          // an event was logged that its groups are taken over
 	flaps          flaps         // how often it fell silent lately
+	trips          roundTrips    // of our pings
 }
 
 // sequence tells new messages from late ones: a node sends the same kind on two connections.

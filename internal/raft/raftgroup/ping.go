@@ -14,6 +14,7 @@ func (p *peer) ping(now int64) {
 	p.mu.Lock()
 	l, stale, want := p.link, p.tableStale, p.wantTable
 	p.wantTable = false
+	isFar := p.host.monitor.links.isFar(p.trips.median())
 	var beats []heartbeat
 	if now >= p.heartbeatsAt {
 		beats, p.heartbeats = p.heartbeats, nil
@@ -55,6 +56,9 @@ func (p *peer) ping(now int64) {
 	if want {
 		bits |= pingWantTable
 	}
+	if isFar {
+		bits |= pingFar
+	}
 	if slices.Contains(p.host.mesh.Load().Relays, p.id) {
 		bits |= pingRelay
 	}
@@ -65,10 +69,15 @@ func (p *peer) ping(now int64) {
 				return
 			}
 			l.echoed.Store(now)
-			if _, err := p.host.takePingBody(p, body); err != nil {
+			answer, err := p.host.takePingBody(p, body)
+			if err != nil {
 				l.out.close()
 				return
 			}
+			p.saysSlow.Store(answer&answerSlow != 0)
+			p.mu.Lock()
+			p.trips.add(now, p.host.now(), p.host.cfg.Timers.Ping)
+			p.mu.Unlock()
 			if want { // its table came before its answer
 				p.tableAt.Store(now)
 				p.host.monitor.nudge()
@@ -81,6 +90,8 @@ const (
 	pingDraining  = 1 // give me no more leaderships
 	pingWantTable = 2 // answer with your whole table first
 	pingRelay     = 4 // send me relay frames
+	pingFar       = 8 // in a ping: your answers take much longer than those of another node
+	answerSlow    = 8 // in an answer: most nodes say so of me, so let me lead last
 
 	pingLogShift = 4 // the upper four bits are a logReport
 )

@@ -62,11 +62,10 @@ func (mon *monitor) rebalance(now int64) {
 // moveToPreferred starts to move a leadership to its preferred node, and reports whether it did.
 func (mon *monitor) moveToPreferred(g *Group, l *leadership, m *members, now int64) bool {
 	h := mon.host
-	first := h.preferred(g.id, m)
-	if first < 0 {
+	if len(m.voters) == 0 {
 		return false
 	}
-	to := m.voters[first]
+	to := mon.bestLeader(g, m, now)
 	if to == h.cfg.Node || now < g.watch.moveAfter || h.givesLeadershipsAway() ||
 		!mon.mayLead(to, now) || g.lag(to, l) > closeEnough || g.hasLargeReceiver(now) || g.moving.Swap(true) {
 		return false
@@ -85,11 +84,27 @@ func (mon *monitor) moveToPreferred(g *Group, l *leadership, m *members, now int
 	return true
 }
 
+// bestLeader returns the voter to which this node's leadership of a group should move. That is the preferred one,
+// unless this node is slow and another one is not.
+func (mon *monitor) bestLeader(g *Group, m *members, now int64) eggs.NodeID {
+	h := mon.host
+	preferred := m.voters[h.preferred(g.id, m)]
+	if !mon.slow.Load() {
+		return preferred
+	}
+	for _, n := range append([]eggs.NodeID{preferred}, takeoverOrder(g.id, m.voters, h.cfg.Node, mon.downs)...) {
+		if !mon.isSlow(n) && mon.mayLead(n, now) {
+			return n
+		}
+	}
+	return preferred
+}
+
 // moveAgain is the least time between two attempts to move one leadership.
 const moveAgain = 5 * time.Second
 
-// mayLead reports whether leaderships may move to n: it accepts some, and has been in contact for a while.
-// That is longer for a node that fell silent several times.
+// mayLead reports whether leaderships may move to n: it accepts some, is no slower than this node, and has been in
+// contact for a while. That is longer for a node that fell silent several times.
 func (mon *monitor) mayLead(n eggs.NodeID, now int64) bool {
 	p := mon.peer(n)
 	if p == nil || !p.contact() {
@@ -97,6 +112,10 @@ func (mon *monitor) mayLead(n eggs.NodeID, now int64) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	seemsSlow := p.saysSlow.Load() || mon.links.isFar(p.trips.recent[0]) // its own verdict takes seconds
+	if seemsSlow && !mon.slow.Load() {
+		return false
+	}
 	return !p.says.draining && now-p.since > int64(mon.host.cfg.Timers.Stabilize+p.flaps.trustDelay())
 }
 
