@@ -42,17 +42,20 @@ func diskInfo(blocks *blockd.Server, d *wire.DiskStatus) gossip.DiskInfo {
 }
 
 // shareSpace tells the block service which disks have a share of its file systems, so that the sum over all disks of
-// the cluster counts each byte once: those of other live nodes do, and its retired ones don't.
+// the cluster counts each byte once: those of other nodes do, and retired ones don't. A node that is down keeps its
+// share, since its last report still counts.
 func shareSpace(blocks *blockd.Server, me eggs.NodeID, view *gossip.View, facts *wire.Facts) {
+	retired := map[eggs.DiskID]bool{}
 	for _, f := range facts.GetDisks() {
 		if f.Retired {
+			retired[eggs.DiskID(f.Id)] = true
 			blocks.Retire(eggs.DiskID(f.Id))
 		}
 	}
 	foreign := map[uint64]int{}
 	for i := range view.Nodes {
-		if nv := &view.Nodes[i]; nv.ID != me && nv.State == gossip.Alive {
-			for _, d := range nv.Disks {
+		for _, d := range view.Nodes[i].Disks {
+			if view.Nodes[i].ID != me && !retired[d.ID] {
 				foreign[d.Volume]++
 			}
 		}

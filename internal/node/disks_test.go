@@ -139,7 +139,8 @@ func TestReadOnlyDiskIsAnnounced(t *testing.T) {
 	}
 }
 
-// TestSpaceIsCountedOnce: each node on a file system reported all of its space, and so did a retired disk.
+// TestSpaceIsCountedOnce: each node on a file system reported all of its space, and so did a retired disk. The
+// last report of a dead node counts, so that keeps its share.
 func TestSpaceIsCountedOnce(t *testing.T) {
 	dir := t.TempDir()
 	cfg := Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/a"}, {Path: dir + "/b"}}}
@@ -150,13 +151,16 @@ func TestSpaceIsCountedOnce(t *testing.T) {
 		mine = n.nodeInfo()
 		return mine.Disks[0].Capacity > 0 && mine.Disks[1].Capacity > 0
 	})
+	volume := mine.Disks[0].Volume
 	view := &gossip.View{Nodes: []gossip.NodeView{
 		{NodeInfo: mine, State: gossip.Alive},
 		{ID: 2, Disks: []gossip.DiskInfo{{Volume: 1}, {}}, State: gossip.Alive},
-		{ID: 3, Disks: mine.Disks, State: gossip.Alive},
-		{ID: 4, Disks: mine.Disks, State: gossip.Dead},
+		{ID: 3, Disks: []gossip.DiskInfo{{ID: 31, Volume: volume}}, State: gossip.Alive},
+		{ID: 4, Disks: []gossip.DiskInfo{{ID: 41, Volume: volume}, {ID: 42, Volume: volume}}, State: gossip.Dead},
 	}}
-	shareSpace(n.blocks, n.id, view, &wire.Facts{Disks: []*wire.DiskFact{{Id: uint64(mine.Disks[1].ID), Retired: true}}})
+	shareSpace(n.blocks, n.id, view, &wire.Facts{Disks: []*wire.DiskFact{
+		{Id: uint64(mine.Disks[1].ID), Retired: true}, {Id: 42, Retired: true},
+	}})
 	got := n.nodeInfo().Disks
 	if shares := 2 * float64(mine.Disks[0].Capacity) / float64(got[0].Capacity); math.Round(shares) != 3 {
 		t.Errorf("the file system is divided by %.1f, want 3", shares)

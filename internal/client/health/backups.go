@@ -12,25 +12,30 @@ import (
 
 func makesBackups(n *wire.NodeStatus) bool { return n.Backup != nil }
 
-// missingBackups warns if automatic backups are off. A node whose backups fail reports that itself.
+// missingBackups warns if automatic backups are off. A node whose backups fail reports that itself. A node that
+// is down may be the one that makes them.
 func (e *diagnosis) missingBackups() {
-	if !slices.ContainsFunc(e.Nodes, makesBackups) {
+	if !slices.ContainsFunc(e.Nodes, makesBackups) && len(InventoryOf(e.Map, e.Nodes).Down()) == 0 {
 		e.warn(ofCluster(CodeNoBackups), "give a node --backup-dir",
 			"the metadata is not backed up automatically")
 	}
 }
 
 // LastBackup says how old the newest automatic backup is, and where it is.
-func LastBackup(nodes []*wire.NodeStatus, now time.Time) string {
+func LastBackup(inv Inventory, now time.Time) string {
 	var newest *wire.NodeStatus
-	for _, n := range nodes {
-		if n.Backup.GetLast() > newest.GetBackup().GetLast() {
-			newest = n
+	isOn := false
+	for _, n := range inv.Nodes {
+		isOn = isOn || n.Report.GetBackup() != nil
+		if n.Report.GetBackup().GetLast() > newest.GetBackup().GetLast() {
+			newest = n.Report
 		}
 	}
 	switch {
-	case !slices.ContainsFunc(nodes, makesBackups):
-		return "none; no node that answers has --backup-dir"
+	case newest == nil && len(inv.Down()) > 0:
+		return "unknown; no node that answers has one"
+	case !isOn:
+		return "none; no node has --backup-dir"
 	case newest == nil:
 		return "none yet"
 	}

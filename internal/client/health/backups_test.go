@@ -17,11 +17,16 @@ func TestLastBackup(t *testing.T) {
 	}
 	for want, nodes := range map[string][]*wire.NodeStatus{
 		"has --backup-dir":    {{}},
+		"unknown":             {{}, nil},
 		"every 3h":            {made("/paced", 0)},
 		"none yet":            {{Backup: &wire.BackupStatus{}}},
 		"5m0s ago, in /newer": {{}, made("/older", time.Hour), made("/newer", 5*time.Minute)},
 	} {
-		if got := LastBackup(nodes, now); !strings.Contains(got, want) {
+		var inv Inventory
+		for _, n := range nodes {
+			inv.Nodes = append(inv.Nodes, Member{Report: n})
+		}
+		if got := LastBackup(inv, now); !strings.Contains(got, want) {
 			t.Errorf("%q lacks %q", got, want)
 		}
 	}

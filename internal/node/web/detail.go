@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
@@ -32,17 +33,20 @@ type detail struct {
 	Space    string
 
 	Charts  []chart
+	Missing string // what the charts lack
 	Metrics []metricsRow
 	Disks   []diskRow
 	Retired int // disks that no node serves
 	Events  events
 }
 
-// about adds the problems and tasks that name a node or disk.
-func (l *model) about(d *detail, id uint64) {
+// about adds the problems and tasks that name a node or disk. down is a node that does not answer, or 0. The problems
+// that name it count too, also in their remedy.
+func (l *model) about(d *detail, id, down uint64) {
 	name := display.ShortID(id)
 	d.Problems = l.group(slices.DeleteFunc(slices.Clone(l.st.Problems), func(p *wire.Problem) bool {
-		return !strings.Contains(p.What, name)
+		namesDown := down != 0 && strings.Contains(p.What+p.Doing, display.ShortID(down))
+		return !strings.Contains(p.What, name) && !namesDown
 	}), func(p *wire.Problem) string { return p.Doing })
 	for _, t := range l.tasks {
 		if strings.Contains(t.What, name) {
@@ -51,19 +55,14 @@ func (l *model) about(d *detail, id uint64) {
 	}
 }
 
-// node describes a node; nil when the cluster never had it.
+// node describes one of nodeIDs.
 func (l *model) node(id uint64) *detail {
 	f := l.m.nodes[id]
-	address, domain, known := f.GetAddress(), f.GetDomain(), f != nil
-	for _, n := range l.st.Routes.GetNodes() {
-		if n.Id == id {
-			address, domain, known = n.Address, n.Domain, true
-		}
+	n := health.Member{ID: id, Address: f.GetAddress(), Domain: f.GetDomain()} // it may have been removed
+	if i := slices.IndexFunc(l.m.Nodes, func(m health.Member) bool { return m.ID == id }); i >= 0 {
+		n = l.m.Nodes[i]
 	}
-	if !known {
-		return nil
-	}
-	row := l.m.node(l.Top, id, address, domain, l.now)
+	row := l.m.node(l.Top, n, l.now)
 	d := &detail{
 		view: l.view, Kind: "Node", ID: row.ID, State: row.State, Why: row.Left, Bad: row.Bad,
 		HasSpace: row.HasSpace, Fill: row.Fill, Space: row.Space(),
@@ -77,10 +76,12 @@ func (l *model) node(id uint64) *detail {
 	if s := l.m.reports[id]; s != nil {
 		l.answers(d, s, row)
 	} else {
-		d.add("Groups", fmt.Sprintf("holds %d", row.Holds))
+		if !l.m.IsPartial {
+			d.add("Groups", fmt.Sprintf("holds %d", row.Holds))
+		}
 		d.add("The other nodes", l.seen(id))
 	}
-	l.about(d, id)
+	l.about(d, id, l.m.ifDown(id))
 	d.Disks, d.Retired = l.m.disksAt(l.Top, id)
 	sortDisks(d.Disks)
 	return d
@@ -99,6 +100,7 @@ func (l *model) answers(d *detail, s *wire.NodeStatus, row nodeRow) {
 	d.add("Status page", s.Http)
 	h := hourOf(slices.DeleteFunc(slices.Clone(l.runs), func(r run) bool { return r.node != s.Id }), l.now)
 	d.Charts, d.Metrics = h.charts(), h.table()
+	d.Missing = l.lostWork([]health.Member{{ID: s.Id, Report: s}})
 	d.Events = l.events([]*wire.NodeStatus{s})
 }
 
@@ -146,7 +148,7 @@ func (l *model) disk(id uint64) *detail {
 		d.add("Not moved yet", fmt.Sprintf("%s%s of %s", left.Accuracy, display.Count(left.Blocks, "block"),
 			display.Count(left.Files, "file")))
 	}
-	l.about(d, id)
+	l.about(d, id, l.m.ifDown(node))
 	return d
 }
 
@@ -173,8 +175,8 @@ func find(kind, name string, ids []uint64) (found uint64, why string) {
 // nodeIDs lists the current and former nodes. It may repeat ids.
 func (l *model) nodeIDs() []uint64 {
 	ids := slices.Collect(maps.Keys(l.m.nodes))
-	for _, n := range l.st.Routes.GetNodes() {
-		ids = append(ids, n.Id)
+	for _, n := range l.m.Nodes {
+		ids = append(ids, n.ID)
 	}
 	return ids
 }

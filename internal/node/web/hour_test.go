@@ -115,10 +115,17 @@ func TestPastOfDeadNode(t *testing.T) {
 	if want := "2 nodes do not answer, so the charts are incomplete for the whole hour."; missing != want {
 		t.Errorf("of nodes that were never seen: %q", missing)
 	}
-	st.Silent, st.Nodes = []eggs.NodeID{eggs.NodeID(st.Nodes[0].Id)}, st.Nodes[1:]
+	for _, id := range st.Silent {
+		st.Nodes = append(st.Nodes, &wire.NodeStatus{Id: uint64(id)})
+	}
+	st.Nodes = st.Nodes[1:]
+	for _, f := range st.NewestFacts().Nodes {
+		f.Joined = noon.Add(-24 * time.Hour).UnixNano()
+	}
 	st.Nodes[0] = &wire.NodeStatus{Id: st.Nodes[0].Id, Started: noon.UnixNano()}
 	h.record(noon.Add(time.Second), st.Nodes)
-	if after, missing := read(); before == 0 || after != before || !strings.HasSuffix(missing, "from 12:00 on.") {
+	if after, missing := read(); before == 0 || after != before ||
+		!strings.Contains(missing, "from 12:00 on.") || !strings.HasSuffix(missing, "may be incomplete before 12:00.") {
 		t.Errorf("%d bytes became %d: %q", before, after, missing)
 	}
 	h.record(noon.Add(61*time.Minute), st.Nodes)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -18,6 +19,7 @@ import (
 // members are the cluster's nodes and disks by the newest facts that a node reported. The pages show the
 // same states as `eggs node list` and `eggs disk list`.
 type members struct {
+	health.Inventory
 	facts   *wire.Facts
 	nodes   map[uint64]*wire.NodeFact
 	disks   map[uint64]*wire.DiskFact
@@ -34,6 +36,7 @@ func membersOf(st *client.ClusterStatus) *members {
 		nodes: map[uint64]*wire.NodeFact{}, disks: map[uint64]*wire.DiskFact{}, disksOf: map[uint64][]*wire.DiskFact{},
 		reports: map[uint64]*wire.NodeStatus{}, served: map[uint64]*wire.DiskStatus{}, holds: map[uint64]int{},
 		leads: map[uint64]int{}, hosts: st.Hosts(), facts: st.NewestFacts(),
+		Inventory: health.InventoryOf(st.Routes, st.Nodes),
 	}
 	for _, n := range st.Nodes {
 		m.reports[n.Id] = n
@@ -116,20 +119,16 @@ func (m *members) removed() (all []string) {
 	return all
 }
 
-// silent lists the members that do not answer, and are expected to.
-func (m *members) silent(st *client.ClusterStatus) []eggs.NodeID {
-	return slices.DeleteFunc(slices.Clone(st.Silent), func(id eggs.NodeID) bool {
-		return m.nodes[uint64(id)].GetRemoved() || m.nodes[uint64(id)].GetLost()
-	})
+// ifDown returns a node if it does not answer, and otherwise 0.
+func (m *members) ifDown(node uint64) uint64 {
+	if m.reports[node] != nil {
+		return 0
+	}
+	return node
 }
 
-// silentText begins a sentence about one or more nodes that do not answer.
-func silentText(nodes []eggs.NodeID) string {
-	if len(nodes) == 1 {
-		return "Node " + display.ShortID(nodes[0]) + " does not answer"
-	}
-	return display.Count(len(nodes), "node") + " do not answer"
-}
+// sentence begins a text with a capital letter.
+func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
 // nodeRow is a node in a table.
 type nodeRow struct {
@@ -143,15 +142,19 @@ type nodeRow struct {
 	Fill           int // percentage of its disks' capacity
 	Free, capacity uint64
 	HasSpace       bool
+	IsUnknown      bool // its space
 }
 
 // Space says how much of a node's disks is free.
 func (r nodeRow) Space() string { return spaceText(r.Free, r.capacity) }
 
-func (m *members) node(top string, id uint64, address, domain string, now time.Time) nodeRow {
+func (m *members) node(top string, n health.Member, now time.Time) nodeRow {
+	id := n.ID
 	row := nodeRow{
 		ID: eggs.NodeID(id).String(), Short: display.ShortID(id), Link: top + "node/" + eggs.NodeID(id).String(),
-		Address: address, Domain: domain, Leads: m.leads[id], Holds: m.holds[id], Host: m.hosts[eggs.NodeID(id)],
+		Address: n.Address, Domain: n.Domain, Leads: m.leads[id], Holds: m.holds[id], Host: m.hosts[eggs.NodeID(id)],
+		Free: n.Free, capacity: n.Capacity, Fill: health.Fill(n.Free, n.Capacity), HasSpace: n.Capacity > 0,
+		IsUnknown: n.SpaceIsUnknown,
 	}
 	row.State, row.Left, row.Bad = m.state(id)
 	for _, d := range m.disksOf[id] {
@@ -163,16 +166,20 @@ func (m *members) node(top string, id uint64, address, domain string, now time.T
 			row.Serve++
 		}
 	}
-	s := m.reports[id]
+	s := n.Report
 	if s == nil {
 		return row
 	}
+	if m.IsPartial {
+		row.Disks, row.Serve = len(s.Disks), 0
+		for _, d := range s.Disks {
+			if d.Error == "" {
+				row.Serve++
+			}
+		}
+	}
 	row.Version, row.Holds, row.Memory = s.Version, len(s.Groups), humanize.IBytes(s.Memory)
 	row.Up = display.Age(now.Sub(eggs.Time(s.Started).Std()))
-	for _, d := range s.Disks {
-		row.Free, row.capacity = row.Free+d.Free, row.capacity+d.Capacity
-	}
-	row.Fill, row.HasSpace = health.Fill(row.Free, row.capacity), row.capacity > 0
 	return row
 }
 

@@ -38,6 +38,12 @@ type view struct {
 	Top    string // the relative path of the first page: a proxy may serve the pages below some path
 	Health string
 
+	Partial string // why the tables of nodes and disks are incomplete
+
+	// These are for the banner that says that the page is old.
+	Self  string     // the node that serves it
+	Peers []peerPage // some other nodes
+
 	hosts display.Hosts
 }
 
@@ -50,14 +56,19 @@ type model struct {
 	known surveyed
 	tasks []task
 	runs  []run
+	self  uint64 // the node that serves the page
 }
 
 func newModel(st *client.ClusterStatus, now time.Time, top string) *model {
-	return &model{
+	l := &model{
 		Cluster: st.Cluster.String(), Taken: taken(now), Top: top, Health: st.Health,
 		Title: "EggsFS " + st.Cluster.String(), hosts: st.Hosts(),
 		st: st, m: membersOf(st), now: now,
 	}
+	if l.m.IsPartial {
+		l.Partial = sentence(health.PartialNote) + "."
+	}
+	return l
 }
 
 // survey adds what the shards said, and the tasks in progress.
@@ -129,7 +140,7 @@ func (l *model) page() page {
 		p.Warnings = append(p.Warnings, warningRow{l.linked(w.What), l.remedy(w.Code, w.Doing)})
 	}
 	if !slices.ContainsFunc(l.st.Warnings, func(w *wire.Problem) bool { return w.Code == health.CodeNoBackups }) {
-		p.Backup = l.linked(health.LastBackup(l.st.Nodes, l.now))
+		p.Backup = l.linked(health.LastBackup(l.m.Inventory, l.now))
 	}
 	h := hourOf(l.runs, l.now)
 	p.Charts, p.Metrics, p.Missing = h.charts(), h.table(), l.missingWork()
@@ -233,11 +244,8 @@ func (l *model) nodes(p *page) {
 		return 3
 	}
 	var all []nodeRow
-	for _, n := range l.st.Routes.GetNodes() {
-		if l.m.nodes[n.Id].GetRemoved() {
-			continue // the node that gave the routes does not know it yet
-		}
-		all = append(all, l.m.node(l.Top, n.Id, n.Address, n.Domain, l.now))
+	for _, n := range l.m.Nodes {
+		all = append(all, l.m.node(l.Top, n, l.now))
 	}
 	slices.SortStableFunc(all, func(a, b nodeRow) int { return cmp.Compare(rank(a), rank(b)) })
 	shown := len(all)
@@ -276,8 +284,8 @@ func (l *model) disks(p *page) {
 
 // allDisks returns the sorted disks of all nodes. retired counts the retired ones that no node serves.
 func (l *model) allDisks() (all []diskRow, retired int) {
-	for _, n := range l.st.Routes.GetNodes() {
-		rows, gone := l.m.disksAt(l.Top, n.Id)
+	for _, n := range l.m.Nodes {
+		rows, gone := l.m.disksAt(l.Top, n.ID)
 		all = append(all, rows...)
 		retired += gone
 	}

@@ -5,6 +5,7 @@
   const maxAge = 90_000; // ms; browsers run the timers of a hidden tab once a minute
   const suspended = 'this tab was suspended';
   const banner = document.getElementById('stale');
+  const peers = () => document.getElementById('peers');
   let fetched = new Date(), fetching = false;
 
   const whole = (n) => n.outerHTML ?? n.data;
@@ -47,7 +48,9 @@
 
   const markStale = (why) => {
     const text = `The state of the cluster is unknown: ${why}. The page below is from ${fetched.toLocaleString()}.`;
-    if (banner.textContent !== text) banner.textContent = text; // a screen reader announces each change
+    if (banner.firstChild?.data !== text) { // a screen reader announces each change
+      banner.replaceChildren(text, ...peers()?.cloneNode(true).childNodes ?? []);
+    }
     banner.hidden = false;
     document.title = document.title.replace(/^[^·]*·/, 'unknown ·');
   };
@@ -56,7 +59,7 @@
     if (banner.hidden && new Date() - fetched > maxAge) markStale(suspended);
     if (fetching) return;
     fetching = true;
-    let why = 'this node does not answer';
+    let why = `${peers()?.dataset.self ?? 'this node'} does not answer`;
     try {
       const answer = await fetch(location.href, {cache: 'no-store', signal: AbortSignal.timeout(timeout)});
       const next = new DOMParser().parseFromString(await answer.text(), 'text/html');

@@ -2,6 +2,7 @@ package web
 
 import (
 	"fmt"
+	"html/template"
 	"slices"
 
 	"github.com/dustin/go-humanize"
@@ -24,15 +25,18 @@ type safetyRow struct {
 type safetyPanel struct {
 	Rows    []safetyRow
 	Unknown string // why the counts are incomplete
-	Notes   []string
+	Notes   []template.HTML
 }
 
 func (l *model) safety() safetyPanel {
 	s := l.st.Safety
-	p := safetyPanel{Notes: slices.DeleteFunc(slices.Clone(l.st.Notes), func(note string) bool {
+	var p safetyPanel
+	for _, note := range l.st.Notes {
 		// Warnings are at the top of the page.
-		return slices.ContainsFunc(l.st.Warnings, func(w *wire.Problem) bool { return health.NoteOf(w) == note })
-	})}
+		if !slices.ContainsFunc(l.st.Warnings, func(w *wire.Problem) bool { return health.NoteOf(w) == note }) {
+			p.Notes = append(p.Notes, l.linked(note))
+		}
+	}
 	leaderless := l.leaderlessShards() // a leader that has lost its majority still reports its last counts
 	uncounted := max(leaderless, eggs.Shards-int(s.GetShards())+int(s.GetIncomplete()))
 	for _, c := range safety.Shown {

@@ -62,6 +62,10 @@ func (s *Server) model(w http.ResponseWriter, name, top string) *model {
 	l := newModel(known.AddTo(st), now, top)
 	l.survey(known, &s.estimator)
 	l.runs = s.work.all()
+	if s.self.Load() == 0 {
+		s.self.Store(s.report.NodeStatus().GetId())
+	}
+	l.servedBy(s.self.Load())
 	return l
 }
 
@@ -90,7 +94,7 @@ func (s *Server) detailPage(kind string, ids func(*model) []uint64, of func(*mod
 			return
 		}
 		d := of(l, id)
-		if s.report.NodeStatus().GetId() == id {
+		if l.self == id {
 			d.Repair = repairOf(s.report)
 		}
 		s.render(w, http.StatusOK, "detail", d)

@@ -1,14 +1,13 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
 
-	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/metrics"
@@ -29,9 +28,9 @@ const (
 // spacePanel is how full the cluster is.
 type spacePanel struct {
 	Classes   []classPanel
-	Content   string // the files and their size, if known
-	Available string // what df shows, and why that is less than the free space
-	Silent    string // the nodes whose space is not current
+	Content   string   // the files and their size, if known
+	Available string   // what df shows, and why that is less than the free space
+	Notes     []string // on the nodes whose space is not current
 }
 
 // classPanel is how full a storage class is, and will be.
@@ -68,11 +67,16 @@ func (l *model) space(history *spaceHistory) (p spacePanel) {
 		p.Available = fmt.Sprintf("%s available for large files of %s, as df shows",
 			humanize.IBytes(placement.OutlookOf(l.st.Routes, largest).Available), largest.Parity)
 	}
-	if silent := l.m.silent(l.st); len(silent) > 0 {
-		p.Silent = silentText(silent)
+	for _, note := range l.m.SpaceNotes() {
+		p.Notes = append(p.Notes, sentence(note)+".")
 	}
-	routes := withExpectedDisks(l.st.Routes)
-	nodes := append(slices.Clone(l.st.Nodes), l.lastReportedDisks(routes))
+	var nodes []*wire.NodeStatus
+	isSettled := !l.m.IsPartial // otherwise the node that seems to need disks may only not report its own
+	for _, n := range l.m.Nodes {
+		nodes = append(nodes, cmp.Or(n.Report, &wire.NodeStatus{Disks: n.Disks}))
+		isSettled = isSettled && (n.Report.GetReady() || n.IsLost)
+	}
+	routes := health.ExpectedDisks(l.st.Routes)
 	for _, c := range health.SpaceOf(health.Input{Map: routes, Nodes: nodes, RootSpans: l.st.Spans}) {
 		samples, fill := history.of(c.Class), health.Fill(c.Free, c.Capacity)
 		panel := classPanel{
@@ -82,7 +86,7 @@ func (l *model) space(history *spaceHistory) (p spacePanel) {
 		if share := int(100 * (float64(c.Unusable) / float64(c.Capacity))); share > 0 {
 			panel.Usable -= share
 			panel.Unusable = humanize.IBytes(c.Unusable) + " of that can't be used safely"
-			if p.Silent == "" {
+			if isSettled {
 				panel.Unusable += ". To use it, add disks to " + c.AddTo + "."
 			} else {
 				panel.Unusable += " for now."
@@ -95,34 +99,6 @@ func (l *model) space(history *spaceHistory) (p spacePanel) {
 		p.Classes = append(p.Classes, panel)
 	}
 	return p
-}
-
-// withExpectedDisks returns a cluster map without those disks of dead nodes that would take no blocks on their return,
-// such as the retired ones of a lost node.
-func withExpectedDisks(routes *wire.Routes) *wire.Routes {
-	expected := &wire.Routes{
-		Nodes: routes.GetNodes(), MemberDisks: routes.GetMemberDisks(), MemberDomains: routes.GetMemberDomains(),
-	}
-	for d, isUp := range placement.DisksFor(routes, eggs.SpanClass{Class: eggs.ClassAny}) {
-		if isUp || d.Writable || d.Paused {
-			expected.Disks = append(expected.Disks, d)
-		}
-	}
-	return expected
-}
-
-// lastReportedDisks returns the disks of the nodes that do not answer, as the cluster map has them. The safe space
-// counts them, so the sums that it is compared with must too.
-func (l *model) lastReportedDisks(routes *wire.Routes) *wire.NodeStatus {
-	last := &wire.NodeStatus{}
-	for _, d := range routes.Disks {
-		if l.m.reports[d.Node] == nil && l.m.served[d.Id] == nil {
-			last.Disks = append(last.Disks, &wire.DiskStatus{
-				Id: d.Id, Node: d.Node, Class: d.Class, Capacity: d.Capacity, Free: d.Free, Writable: d.Writable,
-			})
-		}
-	}
-	return last
 }
 
 // trend is the net growth of used space. It is zero if too little is known.

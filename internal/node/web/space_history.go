@@ -41,7 +41,7 @@ func (s *Server) RecordSpace(now time.Time, routes *wire.Routes, policy eggs.Spa
 }
 
 func (h *spaceHistory) record(now time.Time, routes *wire.Routes, policy eggs.SpanPolicy) {
-	routes = withExpectedDisks(routes)
+	routes = health.ExpectedDisks(routes)
 	safe := health.Outlooks(routes, policy)
 	h.mu.Lock()
 	defer h.mu.Unlock()

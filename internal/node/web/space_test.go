@@ -79,7 +79,7 @@ func TestWarningsOnPage(t *testing.T) {
 		f.Drive = "<i>sdc"
 	}
 	page := ask(serverOf(shows{st: st}), "/", t.Context()).Body.String()
-	inOrder(t, page, st.Notes[0], "Last automatic backup: none; no node", "Operations", "<i>sdc ! failed")
+	inOrder(t, page, st.Notes[0], "Last automatic backup: unknown; no node", "Operations", "<i>sdc ! failed")
 	if n := strings.Count(page, "free some"); n != 1 {
 		t.Errorf("the warning is shown %d times", n)
 	}
@@ -101,9 +101,9 @@ func unequal(used uint64) *client.ClusterStatus {
 		Routes: &wire.Routes{Leaders: make([]uint64, eggs.Groups)},
 		Spans:  eggs.SpanPolicy{{MaxSize: 32 << 20, Parity: eggs.Parity{D: 4, P: 2}}},
 	}
-	facts := &wire.Facts{Version: 1}
+	facts := &wire.Facts{Version: 1, Groups: []*wire.PutReplicas{{}}}
 	for i, size := range []uint64{100, 100, 50} {
-		n := &wire.NodeStatus{Id: uint64(i+1) << 32, Address: fmt.Sprint("<b>", i+1), Facts: facts}
+		n := &wire.NodeStatus{Id: uint64(i+1) << 32, Address: fmt.Sprint("<b>", i+1), Facts: facts, Ready: true}
 		st.Nodes = append(st.Nodes, n)
 		st.Routes.Nodes = append(st.Routes.Nodes, &wire.RouteNode{Id: n.Id, Address: n.Address, Alive: true})
 		for id := n.Id; id < n.Id+4; id++ {
@@ -168,3 +168,23 @@ type values map[*metrics.Metric]float64
 
 func (v values) Value(m *metrics.Metric, x float64, _ ...string)    { v[m] = x }
 func (values) Durations(*metrics.Metric, metrics.Counts, ...string) {}
+
+// TestNoAdviceWhileNodeStarts: a node that starts may only not report its disks yet.
+func TestNoAdviceWhileNodeStarts(t *testing.T) {
+	st := unequal(21)
+	st.Nodes[2].Ready = false
+	page := words(ask(serverOf(shows{st: st}), "/", t.Context()).Body.String())
+	if !strings.Contains(page, "can't be used safely for now") || strings.Contains(page, "add disks to") {
+		t.Error(page)
+	}
+}
+
+// TestNotesLinkToRunbook: a note's reference to the runbook is a link, like that of a problem.
+func TestNotesLinkToRunbook(t *testing.T) {
+	st := unequal(21)
+	st.Notes = []string{"<b> is slow (runbook: data-stalled)"}
+	page := ask(serverOf(shows{st: st}), "/", t.Context()).Body.String()
+	if !strings.Contains(page, `&lt;b&gt; is slow (<a href="./runbook/data-stalled.md">`) {
+		t.Error(page)
+	}
+}

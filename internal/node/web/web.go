@@ -55,6 +55,7 @@ type Server struct {
 	http   *http.Server
 	ln     net.Listener
 
+	self    atomic.Uint64          // the id of the node, once a page has needed it
 	open    atomic.Bool            // report is set
 	waiting atomic.Pointer[string] // what the node waits for until then
 	lacking atomic.Pointer[string] // the last result of missingRedundancy

@@ -3,10 +3,12 @@ package web
 import (
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/wire"
 )
 
@@ -50,22 +52,48 @@ func (h *workHistory) all() []run {
 	return slices.Collect(maps.Values(h.runs))
 }
 
-// missingWork says whose work the charts lack, and since when. It returns "" if all nodes answer.
+// missingWork says whose work the charts lack. It returns "" if they are complete.
 func (l *model) missingWork() string {
-	silent := l.m.silent(l.st)
+	return strings.TrimSpace(l.silentWork() + " " + l.lostWork(l.m.Nodes))
+}
+
+// lostWork names those of some nodes that have restarted within the hour. A node forgets its work then, and this one
+// knows only what it has happened to ask for.
+func (l *model) lostWork(nodes []health.Member) string {
+	var restarted []health.Member
+	var last int64
+	for _, n := range nodes {
+		started := n.Report.GetStarted()
+		joined := l.m.nodes[n.ID].GetJoined()
+		joinedEarlier := joined != 0 && joined < started
+		hasRunBefore := joinedEarlier || l.m.IsPartial
+		if hasRunBefore && l.now.Sub(eggs.Time(started).Std()) < hourMinutes*time.Minute {
+			restarted, last = append(restarted, n), max(last, started)
+		}
+	}
+	if len(restarted) == 0 {
+		return ""
+	}
+	return sentence(health.NameNodes(restarted)) + " restarted, so the charts may be incomplete before " +
+		eggs.Time(last).Std().Local().Format("15:04") + "."
+}
+
+// silentWork says since when the charts lack the nodes that do not answer.
+func (l *model) silentWork() string {
+	silent := l.m.Down()
 	if len(silent) == 0 {
 		return ""
 	}
-	reported := map[eggs.NodeID]time.Time{}
+	reported := map[uint64]time.Time{}
 	for _, r := range l.runs {
-		if id := eggs.NodeID(r.node); r.reported.After(reported[id]) {
-			reported[id] = r.reported
+		if r.reported.After(reported[r.node]) {
+			reported[r.node] = r.reported
 		}
 	}
-	first := slices.MinFunc(silent, func(a, b eggs.NodeID) int { return reported[a].Compare(reported[b]) })
+	first := slices.MinFunc(silent, func(a, b health.Member) int { return reported[a.ID].Compare(reported[b.ID]) }).ID
 	if reported[first].IsZero() {
-		return silentText(silent) + ", so the charts are incomplete for the whole hour."
+		return sentence(health.NotAnswering(silent)) + ", so the charts are incomplete for the whole hour."
 	}
 	from := reported[first].Local().Format("15:04")
-	return silentText(silent) + ", so the charts are incomplete from " + from + " on."
+	return sentence(health.NotAnswering(silent)) + ", so the charts are incomplete from " + from + " on."
 }

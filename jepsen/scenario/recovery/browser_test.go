@@ -101,10 +101,10 @@ func (b *browser) devTools(command string, parameters object) {
 	b.do("/goog/cdp/execute", object{"cmd": command, "params": parameters})
 }
 
-// eval returns the value of a JavaScript expression as text.
+// eval returns the value of a JavaScript expression as text. It waits for a promise.
 func (b *browser) eval(expression string) (value string) {
 	b.t.Helper()
-	script := object{"script": "return String(" + expression + ")", "args": []any{}}
+	script := object{"script": "return Promise.resolve(" + expression + ").then(String)", "args": []any{}}
 	require.NoError(b.t, b.request("POST", "/execute/sync", script, &value))
 	return value
 }

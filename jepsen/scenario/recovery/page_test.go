@@ -2,10 +2,14 @@ package recovery
 
 import (
 	"fmt"
+	"regexp"
+	"strings"
 	"testing"
 
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
+	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/scenario"
 )
 
@@ -57,11 +61,72 @@ func TestStatusPage(t *testing.T) {
 	b.do("/back", object{})
 	b.waitFor(state, "degraded")
 
+	b.checkLinks()
+	b.checkSpace(c, "the last reported space counts")
+	b.do("/url", object{"url": b.eval("document.querySelector('#nodes td a').href")})
+	b.do("/url", object{"url": b.eval("document.querySelector('.own td a').href")})
+	b.check("document.querySelector('.state').innerText.includes('restart it')", "true")
+	b.do("/url", object{"url": "http://" + serving.HTTP})
+
 	b.eval("scrollTo(0, document.body.scrollHeight)")
 	serving.Kill()
 	b.waitFor(banner+".hidden", "false")
 	b.check(state, "unknown")
 	b.check("scrollY > 0 && document.elementFromPoint(9, 9) === "+banner, "true")
+	b.check("/node [0-9a-f]{8}.* does not answer/.test("+banner+".innerText)", "true")
+	b.check(banner+".querySelectorAll('a').length", "1")
 	require.NoError(t, serving.Start())
 	b.waitFor(banner+".hidden", "true")
+
+	self := b.eval("document.getElementById('peers').dataset.self.split(' ')[1]")
+	b.do("/url", object{"url": "http://" + serving.HTTP + "/node/" + self})
+	b.waitFor("document.querySelector('h1').innerText.endsWith('ready')", "true")
+	b.check("document.body.innerText.includes('restarted, so the charts may be incomplete')", "true")
+	for _, n := range c.Nodes() {
+		n.Kill()
+	}
+	b.waitFor("document.querySelector('h1').innerText.endsWith('unknown')", "true")
+
+	// A node that starts alone knows the others only as voters.
+	require.NoError(t, serving.Start())
+	b.waitFor(banner+".hidden", "true")
+	b.do("/url", object{"url": "http://" + serving.HTTP})
+	b.waitFor("document.querySelectorAll('#nodes td a').length", "3")
+	b.check("document.body.innerText.includes('not backed up')", "false")
+	b.checkLinks()
+	b.checkSpace(c, "2 nodes do not answer: the space there is unknown")
+}
+
+// checkLinks follows each link of the open page, and those of the pages of nodes and disks that it reaches.
+func (b *browser) checkLinks() {
+	b.t.Helper()
+	b.check(`(async () => {
+		const seen = new Set([location.href]), broken = [];
+		for (const url of seen) {
+			const answer = await fetch(url);
+			if (!answer.ok) broken.push(url);
+			if (/\/(docs|runbook)\//.test(url)) continue;
+			for (const a of new DOMParser().parseFromString(await answer.text(), 'text/html').links) {
+				const next = new URL(a.getAttribute('href'), url);
+				if (next.origin === location.origin) seen.add(next.href);
+			}
+		}
+		return seen.size > 8 ? broken.join(' ') : 'too few links';
+	})()`, "")
+}
+
+// checkSpace compares the space on the open page with that of eggs status. Both must have a note. Other programs change
+// the free space of the test's file system, so it may take several attempts.
+func (b *browser) checkSpace(c *cluster.Cluster, note string) {
+	b.t.Helper()
+	space := regexp.MustCompile(`[\d.]+ \w+ free of [\d.]+ \w+`)
+	wait.NoError(b.t, "the same space", func() error {
+		status := scenario.Run(b.t, c, "status")
+		page := b.eval("document.getElementById('space').innerText")
+		haveNote := strings.Contains(status, note) && strings.Contains(strings.ToLower(page), note)
+		if got := space.FindString(page); got == "" || got != space.FindString(status) || !haveNote {
+			return fmt.Errorf("the page says\n%s\nand eggs status\n%s", page, status)
+		}
+		return nil
+	})
 }

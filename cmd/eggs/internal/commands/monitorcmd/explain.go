@@ -31,12 +31,13 @@ type explained struct {
 	Spans    []explainedSpan `json:"spans"`
 	Full     bool            `json:"full_redundancy"`
 	Readable bool            `json:"readable"`
-	// How many disks, or failure domains, can fail without loss, whichever they are.
+	// How many drives, or failure domains, can fail without loss, whichever they are.
 	Disks   int      `json:"survives_disks"`
 	Domains int      `json:"survives_domains"`
 	Classes []string `json:"classes"` // as status counts them
 
-	classes safety.Classes
+	classes     safety.Classes
+	sharesDrive bool // it would survive the loss of more disks if each were a drive
 }
 
 type explainedSpan struct {
@@ -49,6 +50,8 @@ type explainedSpan struct {
 	Crowded bool             `json:"crowded"`          // a domain has more blocks of it than it must
 	Wanted  string           `json:"wanted,omitempty"` // the parity that its policy asks for, when it has less
 	Blocks  []explainedBlock `json:"blocks"`
+
+	spare int // good blocks beyond those that reading needs
 }
 
 type explainedBlock struct {
@@ -66,9 +69,10 @@ func explainCommand(o *cli.Options) *cobra.Command {
 		Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `explain shows the shard, group and leader that hold a file's metadata; the disk, node,
 failure domain and state of each block; and how many arbitrary disks or failure domains
-can fail without data loss. A span has less than full redundancy if one failure domain holds
-more of its blocks than the current topology requires, or if it has fewer blocks than its
-policy specifies. These figures are for the blocks: 'eggs status' has a note if the metadata
+can fail without data loss. The disks of a node that are on one drive count as one.
+A span has less than full redundancy if one failure domain holds more of its blocks than the
+current topology requires, or if it has fewer blocks than its policy specifies.
+These figures are for the blocks: 'eggs status' has a note if the metadata
 depends on one node or failure domain.
 
 INODE is a file's id of 16 hexadecimal digits, as 'eggs node ok-to-stop' and --lost print it.
@@ -114,7 +118,7 @@ func statPathOrID(ctx context.Context, c *client.Client, p string) (client.Attr,
 
 // explain examines the file that has a path or an id, or all files below a path.
 func explain(ctx context.Context, c *client.Client, p string, recursive, check bool) ([]*explained, error) {
-	e := &explainer{c: c, check: check}
+	e := &explainer{c: c, check: check, reports: map[eggs.NodeID]*wire.NodeStatus{}}
 	if err := e.load(ctx); err != nil {
 		return nil, err
 	}
@@ -178,6 +182,7 @@ type explainer struct {
 	alive     map[uint64]bool
 	placement *repair.Placement
 	leaders   []uint64
+	reports   map[eggs.NodeID]*wire.NodeStatus // of the nodes that were asked; nil if one has not answered
 }
 
 func (e *explainer) load(ctx context.Context) error {
@@ -237,7 +242,8 @@ func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explain
 		}
 		x.classes = x.classes.With(classes)
 		x.Full = x.Full && y.Good == len(y.Blocks) && !y.Crowded && y.Wanted == ""
-		x.Readable = x.Readable && y.Disks >= 0
+		x.Readable = x.Readable && y.spare >= 0
+		x.sharesDrive = x.sharesDrive || y.Disks < y.spare
 		if len(x.Spans) == 0 {
 			x.Disks, x.Domains = y.Disks, y.Domains
 		}
@@ -269,7 +275,7 @@ func (x *explained) verdict() string {
 	case len(x.Spans) == 0:
 		return fmt.Sprintf("stored in the metadata, which has %s and survives the loss of %s",
 			display.Count(len(x.Voters), "replica"), display.Count(x.Domains, "node"))
-	case x.Disks == 0:
+	case x.Disks == 0 && !x.sharesDrive:
 		return "no redundancy: its policy has no parity"
 	}
 	return text + ": " + x.tolerance()
@@ -278,9 +284,14 @@ func (x *explained) verdict() string {
 // tolerance says what can fail without loss.
 func (x *explained) tolerance() string {
 	disks := "survives the loss of any " + display.Count(x.Disks, "disk")
+	if x.sharesDrive {
+		disks = "survives the loss of any " + display.Count(x.Disks, "drive")
+	}
 	switch {
 	case len(x.Spans) == 0:
 		return "its metadata survives the loss of " + display.Count(x.Domains, "more node")
+	case x.Disks == 0 && x.sharesDrive:
+		return "the loss of one drive can destroy it, since several of its disks are on that drive"
 	case x.Disks == 0:
 		return "the loss of one more disk can destroy it"
 	case x.Domains == 0:

@@ -4,9 +4,11 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
@@ -19,7 +21,7 @@ func (e *explainer) span(ctx context.Context, s *client.BlockSpan) (explainedSpa
 		y.Wanted = s.Want.String()
 	}
 	described := safety.Span{Parity: s.Parity, Want: s.Want, Provisional: s.Provisional}
-	domains := map[string]int{}
+	domains, drives := map[string]int{}, map[string]int{}
 	for _, b := range s.Blocks {
 		node := e.topology.Nodes[eggs.DiskID(b.Disk)]
 		x := explainedBlock{
@@ -33,12 +35,15 @@ func (e *explainer) span(ctx context.Context, s *client.BlockSpan) (explainedSpa
 		if state == safety.Good {
 			y.Good++
 			domains[x.Domain]++
+			for _, drive := range e.drivesOf(ctx, node, b.Disk) {
+				drives[drive]++
+			}
 		}
 		y.Blocks = append(y.Blocks, x)
 		described.Blocks = append(described.Blocks, safety.Block{Node: node, State: state})
 	}
-	y.Disks = y.Good - int(s.Parity.D)
-	y.Domains = survivesDomains(domains, y.Disks)
+	y.spare = y.Good - int(s.Parity.D)
+	y.Disks, y.Domains = min(y.spare, survivesDomains(drives, y.spare)), survivesDomains(domains, y.spare)
 	return y, described.Classes(e.topology.Parity), nil
 }
 
@@ -95,4 +100,20 @@ func survivesDomains(blocks map[string]int, spare int) int {
 		}
 	}
 	return len(counts)
+}
+
+// drivesOf names the drives of a node that hold a disk. The disks that a node simulates are folders on one drive.
+func (e *explainer) drivesOf(ctx context.Context, node eggs.NodeID, disk uint64) (drives []string) {
+	if _, asked := e.reports[node]; !asked {
+		e.reports[node], _ = e.c.NodeStatus(ctx, node) // without its report, each disk counts as a drive
+	}
+	disks := e.reports[node].GetDisks()
+	i := slices.IndexFunc(disks, func(d *wire.DiskStatus) bool { return d.Id == disk })
+	if i < 0 {
+		return []string{eggs.DiskID(disk).String()}
+	}
+	for device := range strings.SplitSeq(disks[i].Device, health.DeviceSeparator) {
+		drives = append(drives, node.String()+" "+device)
+	}
+	return drives
 }

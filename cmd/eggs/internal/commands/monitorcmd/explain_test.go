@@ -1,11 +1,14 @@
 package monitorcmd
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/cli"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/repair"
@@ -86,7 +89,7 @@ func TestExplainDomainsOfBlocks(t *testing.T) {
 	memcluster.Put(t, c, eggs.Root, "f", 60_000)
 	a, err := c.Walk(t.Context(), "/f")
 	require.NoError(t, err)
-	e := &explainer{c: c}
+	e := &explainer{c: c, reports: reportsOf(c, func(d *wire.RouteDisk) string { return fmt.Sprint(d.Id) })}
 	require.NoError(t, e.load(t.Context()))
 	e.groups[uint32(a.ID.Shard().Group())] = &wire.PutReplicas{Voters: []uint64{c.Routes().Nodes[0].Id}}
 	for disk := range e.domains {
@@ -96,6 +99,39 @@ func TestExplainDomainsOfBlocks(t *testing.T) {
 	require.NoError(t, err)
 	if x.Domains == 0 || x.Domains != x.Disks {
 		t.Errorf("with a failure domain for each disk it survives %d disks and %d domains", x.Disks, x.Domains)
+	}
+}
+
+// reportsOf returns reports of all nodes in which each disk has a device.
+func reportsOf(c *client.Client, device func(*wire.RouteDisk) string) map[eggs.NodeID]*wire.NodeStatus {
+	reports := map[eggs.NodeID]*wire.NodeStatus{}
+	for _, d := range c.Routes().Disks {
+		n := cmp.Or(reports[eggs.NodeID(d.Node)], &wire.NodeStatus{})
+		n.Disks = append(n.Disks, &wire.DiskStatus{Id: d.Id, Device: device(d)})
+		reports[eggs.NodeID(d.Node)] = n
+	}
+	return reports
+}
+
+// TestExplainCountsDrives: the disks of a node that are folders on one drive fail together.
+func TestExplainCountsDrives(t *testing.T) {
+	_, c := memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 1, Disks: 6}, memcluster.Policy(0, 0))
+	memcluster.Put(t, c, eggs.Root, "f", 60_000)
+	a, err := c.Walk(t.Context(), "/f")
+	require.NoError(t, err)
+	for want, device := range map[string]func(*wire.RouteDisk) string{
+		"survives the loss of any 2 disks":  func(d *wire.RouteDisk) string { return fmt.Sprint(d.Id) },
+		"the loss of one drive can destroy": func(*wire.RouteDisk) string { return "" },
+		"several of its disks are on that":  func(d *wire.RouteDisk) string { return fmt.Sprint("sda+", d.Id) },
+	} {
+		e := &explainer{c: c, reports: reportsOf(c, device)}
+		require.NoError(t, e.load(t.Context()))
+		e.groups[uint32(a.ID.Shard().Group())] = &wire.PutReplicas{Voters: []uint64{c.Routes().Nodes[0].Id}}
+		x, err := e.file(t.Context(), "/f", a)
+		require.NoError(t, err)
+		if !x.Readable || !strings.Contains(x.verdict(), want) {
+			t.Errorf("%q lacks %q", x.verdict(), want)
+		}
 	}
 }
 

@@ -118,6 +118,8 @@ type statusReport struct {
 	Led      int             `json:"groups_with_leader"`
 	Capacity uint64          `json:"capacity_bytes"`
 	Free     uint64          `json:"free_bytes"`
+	// NodesComplete is false while no node can read the list of members.
+	NodesComplete bool `json:"nodes_complete"`
 
 	Snapshots *statusSnapshots `json:"snapshots"` // null without snapshots and schedules, or without that leader
 	Mirrors   *statusMirrors   `json:"mirrors"`   // likewise without mirrors and abandoned snapshots
@@ -157,14 +159,18 @@ type statusNode struct {
 	Memory   uint64 `json:"memory_bytes"`
 	Capacity uint64 `json:"capacity_bytes"`
 	Free     uint64 `json:"free_bytes"`
+	// SpaceKnown is false for a node that is down, and of whose disks no report is left.
+	SpaceKnown bool `json:"space_known"`
 
 	answers bool
 }
 
 func statusJSON(st *client.ClusterStatus, paths map[uint64]string) statusReport {
+	inv := health.InventoryOf(st.Routes, st.Nodes)
 	r := statusReport{
+		Capacity: inv.Capacity, Free: inv.Free, NodesComplete: !inv.IsPartial,
 		Cluster: st.Cluster.String(), Health: st.Health, Groups: eggs.Groups,
-		Problems: statusProblems(st.Problems), Nodes: statusNodes(st), Safety: safetyOf(st),
+		Problems: statusProblems(st.Problems), Nodes: statusNodes(st, inv), Safety: safetyOf(st),
 		Notes: append([]string{}, st.Notes...), Warnings: statusProblems(st.Warnings),
 		Backups: statusBackups(st), Scrub: scrubOf(st), Volumes: statusVolumesOf(st),
 		Snapshots: statusSnapshotsOf(st, paths), Mirrors: statusMirrorsOf(st, paths),
@@ -175,43 +181,31 @@ func statusJSON(st *client.ClusterStatus, paths map[uint64]string) statusReport 
 			r.Led++
 		}
 	}
-	for _, n := range r.Nodes {
-		r.Capacity += n.Capacity
-		r.Free += n.Free
-	}
 	r.Protocol, r.Next = membership.Protocol(st)
 	return r
 }
 
-func statusNodes(st *client.ClusterStatus) []statusNode {
-	byID := map[uint64]*wire.NodeStatus{}
-	for _, n := range st.Nodes {
-		byID[n.Id] = n
-	}
+func statusNodes(st *client.ClusterStatus, inv health.Inventory) []statusNode {
 	led := map[uint64]int{}
 	for _, l := range st.Routes.GetLeaders() {
 		led[l]++
 	}
 	nodes, hosts := []statusNode{}, st.Hosts()
-	for _, rn := range st.Routes.GetNodes() {
+	for _, m := range inv.Nodes {
+		s := m.Report
 		n := statusNode{
-			ID: eggs.NodeID(rn.Id).String(), Address: rn.Address, State: membership.Liveness(byID[rn.Id]),
-			Leads: led[rn.Id], Host: hosts[eggs.NodeID(rn.Id)], answers: byID[rn.Id] != nil,
+			ID: eggs.NodeID(m.ID).String(), Address: m.Address, State: membership.Liveness(s), Leads: led[m.ID],
+			Host: hosts[eggs.NodeID(m.ID)], Version: s.GetVersion(), Memory: s.GetMemory(), Holds: len(s.GetGroups()),
+			Disks: len(m.Disks), Capacity: m.Capacity, Free: m.Free, SpaceKnown: !m.SpaceIsUnknown, answers: s != nil,
 		}
-		if s := byID[rn.Id]; s != nil {
-			n.Version, n.Memory = s.Version, s.Memory
-			for _, f := range s.Facts.GetNodes() {
-				if f.Id == rn.Id && f.Draining {
-					n.State = "draining"
-				}
+		for _, f := range s.GetFacts().GetNodes() {
+			if f.Id == m.ID && f.Draining {
+				n.State = "draining"
 			}
-			n.Holds, n.Disks = len(s.Groups), len(s.Disks)
-			for _, d := range s.Disks {
-				if d.Error != "" || d.ReadOnly != "" || d.HungNs > 0 {
-					n.DisksBad++
-				}
-				n.Capacity += d.Capacity
-				n.Free += d.Free
+		}
+		for _, d := range m.Disks {
+			if d.Error != "" || d.ReadOnly != "" || d.HungNs > 0 {
+				n.DisksBad++
 			}
 		}
 		nodes = append(nodes, n)
@@ -230,28 +224,19 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 	}
 	fmt.Fprintf(out, "\n%d of %d groups have a leader; %s free of %s on %s; protocol %d\n", r.Led, r.Groups,
 		humanize.IBytes(r.Free), humanize.IBytes(r.Capacity), display.Count(len(r.Nodes), "node"), r.Protocol)
+	inv := health.InventoryOf(st.Routes, st.Nodes)
+	for _, note := range inv.SpaceNotes() {
+		fmt.Fprintln(out, note)
+	}
 	printSafety(out, st)
 	printScrub(out, r.Scrub)
-	fmt.Fprintf(out, "last automatic backup: %s\n", health.LastBackup(st.Nodes, time.Now()))
+	fmt.Fprintf(out, "last automatic backup: %s\n", health.LastBackup(inv, time.Now()))
 	if r.Next > 0 {
 		fmt.Fprintf(out, "%s protocol %d already; the cluster follows when all do\n",
 			english.Plural(r.Next, "node speaks", "nodes speak"), r.Protocol+1)
 	}
 	fmt.Fprintln(out)
-	w := cli.NewTable(out, "NODE\tADDRESS\tSTATE\tLEADS\tHOLDS\tDISKS\tFREE\tMEMORY\tHOST")
-	for _, n := range r.Nodes {
-		disks := fmt.Sprint(n.Disks)
-		if n.DisksBad > 0 {
-			disks += fmt.Sprintf(" (%d failed)", n.DisksBad)
-		}
-		numbers := "-\t-\t-\t-"
-		if n.answers {
-			numbers = fmt.Sprintf("%d\t%s\t%s\t%s", n.Holds, disks, humanize.IBytes(n.Free), humanize.IBytes(n.Memory))
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", n.ID, cli.Quoted(n.Address), n.State, n.Leads, numbers,
-			display.Cell(n.Host))
-	}
-	if err := w.Flush(); err != nil {
+	if err := printNodes(out, r); err != nil {
 		return err
 	}
 	if err := printStatusVolumes(out, st); err != nil {
@@ -270,4 +255,30 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 		return err
 	}
 	return inspect.PrintEvents(out, st)
+}
+
+func printNodes(out io.Writer, r statusReport) error {
+	w := cli.NewTable(out, "NODE\tADDRESS\tSTATE\tLEADS\tHOLDS\tDISKS\tFREE\tMEMORY\tHOST")
+	for _, n := range r.Nodes {
+		address, holds, disks, free, memory := "-", "-", "-", "-", "-"
+		if n.Address != "" {
+			address = cli.Quoted(n.Address)
+		}
+		if n.answers {
+			holds, memory = fmt.Sprint(n.Holds), humanize.IBytes(n.Memory)
+		}
+		if n.SpaceKnown {
+			disks, free = fmt.Sprint(n.Disks), humanize.IBytes(n.Free)
+		}
+		if n.DisksBad > 0 {
+			disks += fmt.Sprintf(" (%d failed)", n.DisksBad)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\n", n.ID, address, n.State, n.Leads, holds, disks, free,
+			memory, display.Cell(n.Host))
+	}
+	err := w.Flush()
+	if !r.NodesComplete {
+		fmt.Fprintln(out, health.PartialNote)
+	}
+	return err
 }
