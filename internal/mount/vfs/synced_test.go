@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -325,6 +326,31 @@ func TestSyncedFileOutlastsUseOfOldName(t *testing.T) {
 				m.append(h, "two ")
 				m.ok(h.Fsync())
 				m.published("log.1", "one two ")
+			})
+		})
+	}
+}
+
+// TestSyncedFileOverwrittenAndRenamed: the writer is told also if neither file has the name any more.
+func TestSyncedFileOverwrittenAndRenamed(t *testing.T) {
+	for name, renameFirst := range map[string]bool{"renamed first": true, "overwritten first": false} {
+		t.Run(name, func(t *testing.T) {
+			runTwo(t, false, func(a, b *testFS) {
+				for _, other := range []*testFS{a, b} {
+					h := a.open("f", toCopy)
+					a.writeAt(h, 0, "old")
+					a.ok(h.Fsync())
+					time.Sleep(time.Minute)
+					if !renameFirst {
+						other.closeFile(other.startCopy("f", "NEW"))
+					}
+					other.ok(other.Rename(other.ctx, Caller{}, eggs.Root, "f", eggs.Root, "g", 0))
+					if renameFirst {
+						b.closeFile(b.startCopy("g", "NEW"))
+					}
+					a.fails("write", cmp.Or(tryWrite(h, 3, 1), h.Fsync()), eggs.Stale)
+					a.published("g", "NEW")
+				}
 			})
 		})
 	}
