@@ -149,7 +149,7 @@ func (g *Group) removeSelf(ctx context.Context, op string) error {
 		return err
 	}
 	err = eggs.E(op, eggs.Conflict, "no other voter can lead")
-	for _, n := range g.members().voters {
+	for _, n := range g.host.monitor.byFitness(g.members().voters) {
 		if n == g.host.cfg.Node || g.lag(n, l) > closeEnough || !g.host.monitor.inContact(n) {
 			continue
 		}

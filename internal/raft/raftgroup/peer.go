@@ -25,6 +25,7 @@ type peer struct {
 
 	tableAt atomic.Int64 // the same of the last ping that brought its table
 
+	hasPinged  atomic.Bool // so it judges our link, also while it is down
 	findsUsFar atomic.Bool // as its last ping said
 	saysSlow   atomic.Bool // in its last answer to a ping
 

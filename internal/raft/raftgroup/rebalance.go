@@ -93,7 +93,9 @@ func (mon *monitor) bestLeader(g *Group, m *members, now int64) eggs.NodeID {
 		return preferred
 	}
 	for _, n := range append([]eggs.NodeID{preferred}, takeoverOrder(g.id, m.voters, h.cfg.Node, mon.downs)...) {
-		if !mon.isSlow(n) && mon.mayLead(n, now) {
+		p := mon.peer(n)
+		isFaster := p != nil && p.findsUsFar.Load() && !p.saysSlow.Load() // a node of 0.10 would send it back
+		if isFaster && mon.mayLead(n, now) {
 			return n
 		}
 	}
@@ -112,8 +114,9 @@ func (mon *monitor) mayLead(n eggs.NodeID, now int64) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	seemsSlow := p.saysSlow.Load() || mon.links.isFar(p.trips.recent[0]) // its own verdict takes seconds
-	if seemsSlow && !mon.slow.Load() {
+	mayTurnOutSlow := mon.links.isFar(p.trips.recent[0]) && now-p.since < int64(verdictTime)
+	isSlow := p.saysSlow.Load() || mayTurnOutSlow
+	if isSlow && !mon.slow.Load() {
 		return false
 	}
 	return !p.says.draining && now-p.since > int64(mon.host.cfg.Timers.Stabilize+p.flaps.trustDelay())

@@ -17,6 +17,8 @@ const (
 	// slowHold is how long a node stays slow after it was last found far. Its link may be idle only because it leads
 	// nothing.
 	slowHold = time.Minute
+	// verdictTime is how long after its return a slow node may not know yet that it is.
+	verdictTime = 30 * time.Second
 )
 
 // roundTrips are the times that the last pings of a peer took, which is four seconds' worth. Those that have not been
@@ -47,8 +49,8 @@ type linkWatch struct {
 	slowUntil int64         // Host.now
 }
 
-// judgeLinks decides which peers are far, and whether this node is slow. A peer that is down keeps its round trip, so
-// that a slow node stays last when it is the only other one.
+// judgeLinks decides which peers are far, and whether this node is slow. A peer that is down keeps its round trip and
+// its verdict. So a slow node stays last when it is the only other one, and a restart makes no site slow.
 func (mon *monitor) judgeLinks(peers []*peer, now int64) {
 	var trips []time.Duration
 	var judges, critics int
@@ -57,13 +59,13 @@ func (mon *monitor) judgeLinks(peers []*peer, now int64) {
 		if median := p.trips.median(); median > 0 {
 			trips = append(trips, median)
 		}
-		if p.inbound != nil && !p.reported {
-			judges++
-			if p.findsUsFar.Load() {
-				critics++
-			}
-		}
 		p.mu.Unlock()
+		if p.hasPinged.Load() {
+			judges++
+		}
+		if p.findsUsFar.Load() {
+			critics++
+		}
 	}
 	w := &mon.links
 	if len(trips) > 0 {

@@ -118,3 +118,18 @@ func TestDrainAndFailoverWithSlowLinks(t *testing.T) {
 		})
 	}
 }
+
+// TestRestartAtLargerSite: its other nodes do not become slow while most of those that run are at the other site.
+func TestRestartAtLargerSite(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startTestCluster(t, 5, 10, nil)
+		c.delay(200*time.Millisecond, 4, 1, 2, 3)
+		c.delay(200*time.Millisecond, 5, 1, 2, 3)
+		time.Sleep(20 * time.Second)
+		c.nodes[2].stop()
+		c.ledFor(20 * time.Second)
+		if s := c.spread(); s[1]+s[2] != 10 {
+			t.Errorf("the nodes lead %v", s)
+		}
+	})
+}
