@@ -69,7 +69,7 @@ func allowNoLocation(ctx fiber.Ctx) error {
 }
 
 // CreateBucket resolves the grantees. In legacyRegion it also succeeds for the owner of an existing bucket, if that
-// has the requested settings. S3 would reset a different ACL instead. Here that would revoke access to the objects,
+// has the requested settings. S3 would reset a different ACL instead. Here that would revoke the grants,
 // and rclone creates the bucket before it uploads.
 func (b backend) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, acl []byte) error {
 	acl, err := resolveGrants(acl, true)

@@ -57,6 +57,11 @@ func TestGrants(t *testing.T) {
 		}
 	}
 
+	owner.expect(t, 204, "PUT /bkt?policy", policyOf("Allow writer PutObjectAcl bkt/a"))
+	writer.expect(t, 200, "PUT /bkt/a?acl\nx-amz-acl: private", "")
+	owner.expect(t, 204, "DELETE /bkt?policy", "")
+	writer.expect(t, 403, "GET /bkt/a", "")
+
 	manager.expect(t, 204, "PUT /bkt?policy", policyOf("Allow writer GetObject bkt/c"))
 	writer.expect(t, 200, "GET /bkt/c", "")
 	writer.expect(t, 403, "PUT /bkt/c", "")

@@ -51,7 +51,7 @@ func (b backend) GetObjectAcl(ctx context.Context, in *s3.GetObjectAclInput) (*s
 func (b backend) PutObjectAcl(ctx context.Context, in *s3.PutObjectAclInput) error {
 	grants := *in.GrantFullControl + *in.GrantRead + *in.GrantReadACP + *in.GrantWrite + *in.GrantWriteACP
 	if grants != "" || !isNeutral("x-amz-acl", string(in.ACL)) {
-		return notImplemented("grants on objects. Use the bucket's ACL or policy")
+		return notImplemented("grants on objects. Use a bucket policy")
 	}
 	return b.MakePrivate(ctx, *in.Bucket, *in.Key, versionOf(ctx))
 }

@@ -64,7 +64,7 @@ func findReadable(ctx context.Context, g *Gateway, bucket, key, version string) 
 	return e, id, nil
 }
 
-// MakePrivate serves PutObjectAcl with a private ACL. It returns an S3 error.
+// MakePrivate serves PutObjectAcl with a private ACL. Its caller does not become the writer. It returns an S3 error.
 func (g *Gateway) MakePrivate(ctx context.Context, bucket, key, version string) error {
 	e, _, err := findReadable(ctx, g, bucket, key, version)
 	if err == nil {
@@ -73,7 +73,7 @@ func (g *Gateway) MakePrivate(ctx context.Context, bucket, key, version string) 
 	if err != nil {
 		return err
 	}
-	switch err = g.c.SetXattr(ctx, e.Attr.ID, privateAttr, writerOf(ctx), true, false); {
+	switch err = g.c.SetXattr(ctx, e.Attr.ID, privateAttr, []byte(anonymousWriter), true, false); {
 	case errors.Is(err, eggs.Exist):
 		return nil
 	case errors.Is(err, eggs.TooLarge):
