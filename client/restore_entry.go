@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/gate"
 	"eggsfs/internal/model/fileattr"
+	"eggsfs/wire"
 )
 
 var errCollected = eggs.E("", eggs.NotExist, "it has been garbage-collected")
@@ -68,15 +69,19 @@ func (d *versionDir) Restore(ctx context.Context, e undelete.Entry) (res undelet
 			return res, err
 		}
 	}
-	res.File = restoredFile{d.id, e.Name, v.Attr}
-	return res, d.c.Undelete(ctx, d.id, v, e.Name, e.Replace)
+	if err := d.c.Undelete(ctx, d.id, v, e.Name, e.Replace); err != nil || v.Anchor == 0 {
+		return res, err
+	}
+	restored, _ := d.c.direct.lookupName(ctx, d.id, e.Name) // without it, the other names return as copies
+	res.File = restoredFile{d.id, e.Name, restored.Target}
+	return res, nil
 }
 
 // restoredFile is an undelete.Result.File.
 type restoredFile struct {
 	dir  eggs.InodeID
 	name string
-	like *Attr // of its version
+	id   eggs.InodeID
 }
 
 // link makes a name a hard link of a restored file. replaced has the name now, or is nil. It fails with Kind Conflict if
@@ -86,7 +91,7 @@ func (d *versionDir) link(ctx context.Context, to restoredFile, name string, rep
 	if err != nil {
 		return err
 	}
-	if !looksAlike(first.Attr, to.like) {
+	if first.Attr.ID != to.id {
 		return eggs.Conflict
 	}
 	if replaced != nil && replaced.Target.Kind() == eggs.KindFile {
@@ -146,16 +151,16 @@ func (d *versionDir) restoreDir(ctx context.Context, e undelete.Entry, from eggs
 	res undelete.Result, err error,
 ) {
 	v := versionOf(e.Version)
+	wasMoved := v.Attr != nil && (d.isCopy || !v.removedHere(from)) // its history belongs to its last path
+	needsCopy := v.To == 0 || wasMoved
 	switch {
-	case present != nil && present.Target.IsDir():
-		return undelete.Result{WasThere: true, Dir: d.Dir(present.Target)}, nil
 	case present != nil:
-		return res, eggs.Exist
-	case v.Attr != nil && !v.Removed() && v.Attr.IsVolume(): // its files cannot be shared with another volume
+		return d.mergeDir(ctx, v, e.Name, present.Target)
+	case needsCopy && v.Attr != nil && v.Attr.IsVolume(): // its files cannot be shared with another volume
 		return res, d.moved.errorOf(ctx, d.c, from, v)
 	case e.DryRun:
 		return undelete.Result{Dir: &versionDir{versionTree: d.versionTree, id: v.Target, isVirtual: true}}, nil
-	case v.To == 0 || !v.Removed():
+	case needsCopy:
 		return d.copyDir(ctx, v.Target, e.Name)
 	}
 	id := v.Target
@@ -177,13 +182,31 @@ func (d *versionDir) restoreDir(ctx context.Context, e undelete.Entry, from eggs
 	return undelete.Result{Dir: d.Dir(id)}, nil
 }
 
-// copyDir creates an empty directory with the owner, attributes and policies of one that has another path now.
+// mergeDir is restoreDir for a name that is in use. Another name than that of the version must lead to a directory that
+// an interrupted restore may have left, which grants no more.
+func (d *versionDir) mergeDir(ctx context.Context, v Version, name string, present eggs.InodeID) (
+	res undelete.Result, err error,
+) {
+	if !present.IsDir() {
+		return res, eggs.Exist
+	}
+	if name != v.Name && present != v.Target {
+		both, err := d.c.StatMany(ctx, []eggs.InodeID{present, v.Target})
+		if err != nil || !grantsOf(&both[0]).Within(grantsOf(&both[1])) {
+			return res, cmp.Or[error](err, eggs.Exist)
+		}
+	}
+	return undelete.Result{WasThere: true, Dir: d.Dir(present)}, nil
+}
+
+// copyDir creates an empty directory with the owner, attributes and policies of one that has or had another path. It
+// is private until it has its ACL.
 func (d *versionDir) copyDir(ctx context.Context, source eggs.InodeID, name string) (res undelete.Result, err error) {
 	like, err := d.c.direct.stat(ctx, source)
 	if err != nil {
 		return res, err
 	}
-	a, err := d.c.Mkdir(ctx, d.id, name, CreateOptions{Mode: like.Mode, UID: like.UID, GID: like.GID, NoInherit: true})
+	a, err := d.c.Mkdir(ctx, d.id, name, CreateOptions{Mode: 0o700, UID: like.UID, GID: like.GID, NoInherit: true})
 	if err != nil {
 		return res, err
 	}
@@ -192,14 +215,18 @@ func (d *versionDir) copyDir(ctx context.Context, source eggs.InodeID, name stri
 			return res, err
 		}
 	}
+	if _, err := d.c.SetAttr(ctx, a.ID, SetAttr{Mode: &like.Mode}); err != nil {
+		return res, err
+	}
 	if like.Policies.SizeVT() > 0 {
 		err = d.c.SetPolicy(ctx, a.ID, like.Policies, 0)
 	}
 	if eggs.KindOf(err) == eggs.Permission { // some tags need the cluster key
-		res.Lacks, err = "its policies", nil
+		res.Lacks = "its policies, except the tag files"
+		err = d.c.SetPolicy(ctx, a.ID, &wire.Policies{Files: like.Policies.Files}, 0)
 	}
 	if err == nil {
-		res.Dir = d.Dir(a.ID)
+		res.Dir = &versionDir{versionTree: d.versionTree, id: a.ID, isCopy: true}
 	}
 	return res, err
 }

@@ -104,6 +104,7 @@ type versionDir struct {
 	*versionTree
 	id        eggs.InodeID
 	isVirtual bool // a dry run would have restored it
+	isCopy    bool // copyDir has created it
 	moved     movedVersions
 	policies  singleflight.Group // see loadPolicies
 }

@@ -70,6 +70,10 @@ func sameWithAndWithoutKey(top scenario.Login) {
 		l.OK(scenario.Owner, "mv q/log q/renamed; eggs undelete q/log; cat q/log q/renamed", "\n1\n1\n$")
 		l.OK(scenario.Owner, "echo 3 >x; ln x y; rm x y; eggs undelete x y; test x -ef y")
 
+		l.OK(scenario.Owner, "mkdir -p t/d; echo >t/d/f; rm -r t/d; echo >t/d; eggs undelete -r t || echo exit $?", "exit 6")
+		l.OK(scenario.Owner, "mkdir -m 700 private; mkdir open; echo >private/f; rm -r private")
+		l.Refused(scenario.Owner, "eggs undelete -r --as open private", "give another NAME")
+
 		l.Refused(scenario.Owner, `bash -c 'mkdir u; exec >u/out; echo half; kill -9 $$'`)
 		l.Await("eggs snapshots u/out | grep unfinished")
 		l.OK(scenario.Owner, "eggs undelete -r u; test ! -e u/out", "(?s)unfinished files .* eggs undelete u/out\n")

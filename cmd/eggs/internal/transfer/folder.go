@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path"
 	"slices"
 	"syscall"
 
@@ -97,8 +98,8 @@ func (f *Folder) Copy(ctx context.Context, o FolderCopy) (c Copied, dir *Folder,
 		return c, nil, err
 	}
 	if from.a.isDir() {
-		c.WasThere = present != nil
 		dir, err = f.copyDir(ctx, from.a, o, present, &c)
+		c.WasThere = present != nil && err == nil
 		return c, dir, err
 	}
 	c.Size = from.a.size
@@ -162,6 +163,8 @@ func (f *Folder) copyDir(ctx context.Context, like attrs, o FolderCopy, present 
 	switch {
 	case present != nil && !present.isDir():
 		return nil, unix.EEXIST
+	case present != nil && o.Name != path.Base(o.From) && !grantsOf(present).Within(grantsOf(&like)):
+		return nil, unix.EEXIST // it is no copy that an interrupted restore has left, and would open the entries
 	case present == nil && o.DryRun:
 		return &Folder{}, nil
 	case present == nil:

@@ -12,6 +12,7 @@ import (
 	"eggsfs/cmd/eggs/internal/clitest"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/undelete"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -24,6 +25,9 @@ func TestErrorMessages(t *testing.T) {
 		remove(eggsfs.New(c), "/releases", true), makeDir(eggsfs.New(c), "/releases/5", true),
 		makeDir(eggsfs.New(c), "/a/b", true), move(eggsfs.New(c), "/a/b", "/releases/b", false),
 	))
+	clitest.Write(t, c, memcluster.Mkdir(t, c, eggs.Root, "was"), "f", "")
+	require.NoError(t, remove(eggsfs.New(c), "/was", true))
+	clitest.Write(t, c, eggs.Root, "was", "a file")
 	clitest.Write(t, c, eggs.Root, "f", "1")
 	clitest.Write(t, c, eggs.Root, "f", "2")
 	restore := func(p string, r undelete.Options) error {
@@ -54,11 +58,7 @@ func TestErrorMessages(t *testing.T) {
 		{restore("/never", undelete.Options{}), "/never: does not exist: no version is kept"},
 		{restore("/f", undelete.Options{}), "/f: exists already: give --as NAME or --replace"},
 		{restore("/f", undelete.Options{As: "old"}), "/old: exists already: give another NAME to --as"},
-		{
-			restore("/releases", undelete.Options{Replace: true}),
-			"/releases: exists already: --replace is for files; give --as NAME",
-		},
-		{restore("/notes", undelete.Options{}), "/notes: it is there under another name: /old"},
+		{restore("/was/f", undelete.Options{Replace: true}), "/was: exists already: --replace is for files; give --as NAME"},
 		{restore("/a/b", undelete.Options{}), "/a/b: it is there under another name: /releases/b"},
 		{
 			cli.Partly(errors.Join(cli.ErrorAt("/x\n", eggs.NotExist), cli.ErrorAt("/y", eggs.IsDir))),
