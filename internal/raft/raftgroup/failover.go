@@ -52,7 +52,7 @@ func (mon *monitor) runFailover(g *Group, now int64) int64 {
 		v.since, v.term = max(now, g.campaignAfter.Load()), term
 	} else if term != v.term {
 		v.term = term
-		v.backOff(now, mon.host.cfg.Timers.Turn)
+		v.backOff(now, mon.turnAmong(candidates))
 	}
 	if g.hasLongerLog.Swap(false) {
 		v.refusedAt = now
@@ -80,7 +80,7 @@ func (mon *monitor) campaignInTurn(
 		return 0
 	}
 	rank := ((us-v.tries)%n + n) % n
-	turn := mon.host.cfg.Timers.Turn
+	turn := mon.turnAmong(candidates)
 	due := v.since + int64(grace) + int64(rank)*int64(turn)<<min(v.tries, maxDoublings)
 	if v.refusedAt != 0 {
 		soon := v.refusedAt
@@ -118,7 +118,7 @@ func (mon *monitor) takeoverCandidates(g *Group, leader eggs.NodeID, now int64) 
 		return nil, 0
 	}
 	p.mu.Lock()
-	after := p.takeoverAfter
+	after := p.takeover.after
 	p.mu.Unlock()
 	if now < after {
 		return nil, after
@@ -219,8 +219,8 @@ func (mon *monitor) campaign(g *Group, from eggs.NodeID, now int64) {
 		return
 	}
 	p.mu.Lock()
-	first := !p.takeoverLogged
-	p.takeoverLogged = true
+	first := !p.takeover.logged
+	p.takeover.logged = true
 	p.mu.Unlock()
 	if first {
 		mon.host.cfg.Event("warn", fmt.Sprintf("node %s is down, taking its groups over", from))

@@ -241,9 +241,9 @@ func (mon *monitor) isDown(p *peer, now int64) bool {
 	}
 	p.reported = down
 	if down {
-		p.takeoverAfter, p.takeoverLogged = now, false
+		p.takeover = takeover{after: now}
 		if !gone {
-			p.takeoverAfter += int64(p.flaps.takeoverDelay(now))
+			p.takeover.after += int64(p.flaps.takeoverDelay(now))
 		}
 		mon.host.log.Info("node is down", "node", p.id, "refused", gone, "silent", silent)
 	} else {
@@ -259,7 +259,10 @@ func (mon *monitor) tablesAreFresh(voters []eggs.NodeID, now int64) bool {
 	all := true
 	for _, n := range voters {
 		p := mon.peer(n)
-		if p == nil || !p.contact() || now-p.tableAt.Load() < int64(mon.host.cfg.Timers.Silent)/2 {
+		if p == nil || !p.contact() {
+			continue
+		}
+		if age := time.Duration(now - p.tableAt.Load()); age < mon.host.cfg.Timers.Silent/2+p.roundTrip() {
 			continue
 		}
 		all = false

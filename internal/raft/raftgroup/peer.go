@@ -25,9 +25,7 @@ type peer struct {
 
 	tableAt atomic.Int64 // the same of the last ping that brought its table
 
-	hasPinged  atomic.Bool // so it judges our link, also while it is down
-	findsUsFar atomic.Bool // as its last ping said
-	saysSlow   atomic.Bool // in its last answer to a ping
+	speed linkSpeed
 
 	refusal struct { // as logged last; dialLoop's own
 		why string // it did not accept us
@@ -37,30 +35,34 @@ type peer struct {
 	redial chan struct{} // holds one: dial now
 	gone   chan struct{} // closed when this peer is forgotten
 
-	mu             sync.Mutex
-	link           *link         // nil while there is none
-	up             chan struct{} // closed while there is one
-	connected      bool          // its table came on this link: it is in contact
-	since          int64         // Host.now since when it is in contact, neither silent nor behind a backlog
-	incarnation    uint64        // of its process, as of the last connection
-	refused        bool          // the last dial said that no process listens
-	says           selfReport    // in its last ping
-	downs          []eggs.NodeID // the nodes that it reports down
-	downsAt        int64         // when it said so
-	wantTable      bool          // the next ping asks for its table
-	askedAt        int64         // when a ping last did
-	heartbeats     []heartbeat   // heartbeats for the next round
-	heartbeatsAt   int64         // when that round begins
-	tableStale     bool          // a part of our table was lost in transit: send all of it
-	inbound        *inbound      // its connection to us
-	tables         sequence      // of tables from it
-	pings          sequence      // of pings and answers to them
-	hinted         bool          // gossip considers it dead
-	reported       bool          // we report it down
-	takeoverAfter  int64         // from when on its groups may be taken over
-	takeoverLogged bool          // an event was logged that its groups are taken over
-	flaps          flaps         // how often it fell silent lately
-	trips          roundTrips    // of our pings
+	mu           sync.Mutex
+	link         *link         // nil while there is none
+	up           chan struct{} // closed while there is one
+	connected    bool          // its table came on this link: it is in contact
+	since        int64         // Host.now since when it is in contact, neither silent nor behind a backlog
+	incarnation  uint64        // of its process, as of the last connection
+	refused      bool          // the last dial said that no process listens
+	says         selfReport    // in its last ping
+	downs        []eggs.NodeID // the nodes that it reports down
+	downsAt      int64         // when it said so
+	wantTable    bool          // the next ping asks for its table
+	askedAt      int64         // when a ping last did
+	heartbeats   []heartbeat   // heartbeats for the next round
+	heartbeatsAt int64         // when that round begins
+	tableStale   bool          // a part of our table was lost in transit: send all of it
+	inbound      *inbound      // its connection to us
+	tables       sequence      // of tables from it
+	pings        sequence      // of pings and answers to them
+	hinted       bool          // gossip considers it dead
+	reported     bool          // we report it down
+	takeover     takeover      // of its groups, while we report it down
+	flaps        flaps         // how often it fell silent lately
+}
+
+// takeover is the state of the failover of a peer's groups.
+type takeover struct {
+	after  int64 // from when on they may be taken over
+	logged bool  // an event was logged that they are
 }
 
 // sequence tells new messages from late ones: a node sends the same kind on two connections.

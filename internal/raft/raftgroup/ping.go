@@ -14,7 +14,7 @@ func (p *peer) ping(now int64) {
 	p.mu.Lock()
 	l, stale, want := p.link, p.tableStale, p.wantTable
 	p.wantTable = false
-	isFar := p.host.monitor.links.isFar(p.trips.median())
+	isFar := p.host.monitor.links.isFar(p.speed.trips.median())
 	var beats []heartbeat
 	if now >= p.heartbeatsAt {
 		beats, p.heartbeats = p.heartbeats, nil
@@ -74,9 +74,9 @@ func (p *peer) ping(now int64) {
 				l.out.close()
 				return
 			}
-			p.saysSlow.Store(answer&answerSlow != 0)
+			p.speed.saysSlow.Store(answer&answerSlow != 0)
 			p.mu.Lock()
-			p.trips.add(now, p.host.now(), p.host.cfg.Timers.Ping)
+			p.speed.trips.add(now, p.host.now(), p.host.cfg.Timers.Ping)
 			p.mu.Unlock()
 			if want { // its table came before its answer
 				p.tableAt.Store(now)

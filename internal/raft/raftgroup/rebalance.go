@@ -94,7 +94,8 @@ func (mon *monitor) bestLeader(g *Group, m *members, now int64) eggs.NodeID {
 	}
 	for _, n := range append([]eggs.NodeID{preferred}, takeoverOrder(g.id, m.voters, h.cfg.Node, mon.downs)...) {
 		p := mon.peer(n)
-		isFaster := p != nil && p.findsUsFar.Load() && !p.saysSlow.Load() // a node of 0.10 would send it back
+		// A node of 0.10 finds none far, and would move the leadership back.
+		isFaster := p != nil && p.speed.findsUsFar.Load() && !p.speed.saysSlow.Load()
 		if isFaster && mon.mayLead(n, now) {
 			return n
 		}
@@ -114,8 +115,8 @@ func (mon *monitor) mayLead(n eggs.NodeID, now int64) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	mayTurnOutSlow := mon.links.isFar(p.trips.recent[0]) && now-p.since < int64(verdictTime)
-	isSlow := p.saysSlow.Load() || mayTurnOutSlow
+	mayTurnOutSlow := mon.links.isFar(p.speed.trips.recent[0]) && now-p.since < int64(verdictTime)
+	isSlow := p.speed.saysSlow.Load() || mayTurnOutSlow
 	if isSlow && !mon.slow.Load() {
 		return false
 	}

@@ -2,6 +2,7 @@ package raftgroup
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
@@ -20,6 +21,15 @@ const (
 	// verdictTime is how long after its return a slow node may not know yet that it is.
 	verdictTime = 30 * time.Second
 )
+
+// linkSpeed is what is known of the link between this node and a peer.
+type linkSpeed struct {
+	trips roundTrips // of our pings; peer.mu guards them
+
+	hasPinged  atomic.Bool // so the peer judges our link, also while it is down
+	findsUsFar atomic.Bool // as its last ping said
+	saysSlow   atomic.Bool // in its last answer to a ping
+}
 
 // roundTrips are the times that the last pings of a peer took, which is four seconds' worth. Those that have not been
 // measured yet count as 0.
@@ -56,14 +66,14 @@ func (mon *monitor) judgeLinks(peers []*peer, now int64) {
 	var judges, critics int
 	for _, p := range peers {
 		p.mu.Lock()
-		if median := p.trips.median(); median > 0 {
+		if median := p.speed.trips.median(); median > 0 {
 			trips = append(trips, median)
 		}
 		p.mu.Unlock()
-		if p.hasPinged.Load() {
+		if p.speed.hasPinged.Load() {
 			judges++
 		}
-		if p.findsUsFar.Load() {
+		if p.speed.findsUsFar.Load() {
 			critics++
 		}
 	}
@@ -88,7 +98,7 @@ func (mon *monitor) isSlow(n eggs.NodeID) bool {
 		return mon.slow.Load()
 	}
 	p := mon.peer(n)
-	return p != nil && p.saysSlow.Load()
+	return p != nil && p.speed.saysSlow.Load()
 }
 
 // byFitness moves the slow nodes behind the others, and those that give their leaderships away to the end.
@@ -105,4 +115,23 @@ func (mon *monitor) byFitness(nodes []eggs.NodeID) []eggs.NodeID {
 		}
 	}
 	return slices.Concat(able, slow, leaving)
+}
+
+// roundTrip returns how long a ping of the peer usually takes.
+func (p *peer) roundTrip() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.speed.trips.median()
+}
+
+// turnAmong returns how long a candidate waits for the one before it. An election takes that one two round trips: for
+// the tables of leaders, and for the votes.
+func (mon *monitor) turnAmong(candidates []eggs.NodeID) time.Duration {
+	var longest time.Duration
+	for _, n := range candidates {
+		if p := mon.peer(n); p != nil {
+			longest = max(longest, p.roundTrip())
+		}
+	}
+	return mon.host.cfg.Timers.Turn + 2*min(longest, mon.host.cfg.Timers.Silent)
 }

@@ -133,3 +133,20 @@ func TestRestartAtLargerSite(t *testing.T) {
 		}
 	})
 }
+
+// TestFailoverBesideSlowNode: the fast node takes over, although its election has to cross the slow link.
+func TestFailoverBesideSlowNode(t *testing.T) {
+	for _, trip := range []time.Duration{300 * time.Millisecond, 550 * time.Millisecond, 800 * time.Millisecond} {
+		inBubble(t, func(t *testing.T) {
+			c := startTestCluster(t, 3, 12, nil)
+			c.delay(trip, 3, 1, 2)
+			c.ledFor(20 * time.Second)
+			c.nodes[0].stop()
+			for start := time.Now(); c.spread()[2] < 12; time.Sleep(10 * time.Millisecond) {
+				if s := c.spread(); s[3] > 0 || time.Since(start) > 6*trip {
+					t.Fatalf("with a round trip of %v, the nodes lead %v after %v", trip, s, time.Since(start))
+				}
+			}
+		})
+	}
+}
