@@ -84,8 +84,8 @@ type restoredFile struct {
 	id   eggs.InodeID
 }
 
-// link makes a name a hard link of a restored file. replaced has the name now, or is nil. It fails with Kind Conflict if
-// the file has changed since, or grants more than the replaced one.
+// link makes a name a hard link of a restored file. replaced has the name now, or is nil. It fails with Kind Conflict
+// if the file has changed since, or grants more than the replaced one.
 func (d *versionDir) link(ctx context.Context, to restoredFile, name string, replaced *Entry) error {
 	first, err := d.c.direct.lookup(ctx, to.dir, to.name)
 	if err != nil {

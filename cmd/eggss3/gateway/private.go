@@ -13,8 +13,8 @@ import (
 )
 
 // privateAttr has the access key of the account that stored an object, or anonymousWriter. That account can read it
-// with a grant in the bucket's ACL. Gateways of 0.10 let all grantees read an object without it, so a canned ACL sets it
-// for the bucket's owner too.
+// with a grant in the bucket's ACL. Gateways of 0.10 let all grantees read an object without it, so a canned ACL sets
+// it for the bucket's owner too.
 const privateAttr = "user.s3.private"
 
 // anonymousWriter is not a valid access key.

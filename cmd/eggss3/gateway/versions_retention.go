@@ -60,8 +60,8 @@ var errKeptVersions = errors.New("the bucket has noncurrent versions")
 
 // keptVersionsRemedy is the message for errKeptVersions.
 const keptVersionsRemedy = "The bucket has noncurrent versions. Delete them by their version ids. That is allowed a " +
-	"day after they were replaced or deleted, or at once if the bucket's directory has the policy versions=deletable. " +
-	"An administrator can also purge them with 'eggs gc --now'."
+	"day after they were replaced or deleted, or at once if the bucket's directory has the policy " +
+	"versions=deletable. An administrator can also purge them with 'eggs gc --now DIR'."
 
 // checkNoKeptVersions fails with Kind NotEmpty if a bucket has versions that only retention.UntilDeleted keeps. They
 // would expire once the bucket is removed, and its clients can delete them.

@@ -96,7 +96,7 @@ func TestMembers(t *testing.T) {
 	l := modelOfLeaving(leaving())
 	p := l.page()
 	nodes := map[string]string{}
-	for _, n := range p.Nodes {
+	for _, n := range p.Nodes.Shown {
 		nodes[n.Address] = n.State + "; " + n.Left
 	}
 	for addr, want := range map[string]string{
@@ -107,8 +107,8 @@ func TestMembers(t *testing.T) {
 			t.Errorf("node at %s: %q, want %q", addr, nodes[addr], want)
 		}
 	}
-	if s, ok := nodes["h4:1"]; ok || len(p.Removed) != 1 || !strings.Contains(p.Removed[0], "h4:1") {
-		t.Errorf("the removed node is shown as %q, and the removed are %q", s, p.Removed)
+	if s, ok := nodes["h4:1"]; ok || len(p.Nodes.Removed) != 1 || !strings.Contains(p.Nodes.Removed[0], "h4:1") {
+		t.Errorf("the removed node is shown as %q, and the removed are %q", s, p.Nodes.Removed)
 	}
 	var disks []string
 	for id := range uint64(6) {

@@ -102,14 +102,18 @@ type page struct {
 	Snapshots *snapshotsPanel
 	Mirrors   *mirrorsPanel
 
-	Nodes, Others []nodeRow // shown, and folded
+	Nodes     nodesPanel
+	Disks     []diskRow
+	DisksAre  string
+	DisksGone string
+	Groups    groupsSum
+	Events    events
+}
+
+type nodesPanel struct {
+	Shown, Others []nodeRow // the others are folded
 	OthersAre     string
 	Removed       []string
-	Disks         []diskRow
-	DisksAre      string
-	DisksGone     string
-	Groups        groupsSum
-	Events        events
 }
 
 // problem is what is wrong, and what is done about it. Problems with the same remedy are one.
@@ -133,7 +137,7 @@ type eventRow struct {
 }
 
 func (l *model) page() page {
-	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety()}
+	p := page{view: l.view, Safety: l.safety()}
 	p.Volumes, p.Snapshots, p.Mirrors = l.volumes(), l.snapshots(), l.mirrors()
 	l.problems(&p)
 	for _, w := range l.st.Warnings {
@@ -144,7 +148,7 @@ func (l *model) page() page {
 	}
 	h := hourOf(l.runs, l.now)
 	p.Charts, p.Metrics, p.Missing = h.charts(), h.table(), l.missingWork()
-	l.nodes(&p)
+	p.Nodes = l.nodes()
 	l.disks(&p)
 	p.Groups = l.groupsSum()
 	p.Events = l.events(l.st.Nodes)
@@ -231,7 +235,7 @@ func (v *view) linked(text string) template.HTML {
 }
 
 // nodes lists those first that need attention, then those that are leaving.
-func (l *model) nodes(p *page) {
+func (l *model) nodes() nodesPanel {
 	rank := func(r nodeRow) int {
 		switch {
 		case r.Bad:
@@ -252,12 +256,13 @@ func (l *model) nodes(p *page) {
 	if shown > maxNodes+maxNodes/2 { // folding a few is no gain
 		shown = maxNodes
 	}
-	p.Nodes, p.Others = all[:shown], all[shown:]
+	p := nodesPanel{Shown: all[:shown], Others: all[shown:], Removed: l.m.removed()}
 	states := map[string]int{}
 	for _, r := range p.Others {
 		states[r.State]++
 	}
 	p.OthersAre = counts(states)
+	return p
 }
 
 // counts says how many there are of each state, most first.

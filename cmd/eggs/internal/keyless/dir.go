@@ -130,8 +130,10 @@ func (d *Dir) Versions(ctx context.Context, name string) (all []undelete.Version
 	return all, err
 }
 
-// EntriesAt implements undelete.Dir.
-func (d *Dir) EntriesAt(_ context.Context, at eggs.Time, _ undelete.Dir, f func(undelete.Version) error) (bool, error) {
+// EntriesAt implements undelete.Dir. It describes the entries that have ended since.
+func (d *Dir) EntriesAt(ctx context.Context, at eggs.Time, _ undelete.Dir, f func(undelete.Version) error) (
+	bool, error,
+) {
 	if err := awaitPast(at); err != nil {
 		return false, Fail("list", d.path, err)
 	}
@@ -140,6 +142,7 @@ func (d *Dir) EntriesAt(_ context.Context, at eggs.Time, _ undelete.Dir, f func(
 	if !isComplete {
 		entries, err = os.ReadDir(d.pathIn(at.String()+fileattr.PartialSuffix, ""))
 	}
+	ended := d.endedSince(ctx, at)
 	for _, e := range entries {
 		kind := eggs.KindFile
 		switch e.Type() {
@@ -149,11 +152,28 @@ func (d *Dir) EntriesAt(_ context.Context, at eggs.Time, _ undelete.Dir, f func(
 			kind = eggs.KindSymlink
 		}
 		item := history.Item{Name: []byte(e.Name()), Target: eggs.MakeInodeID(kind, 0), From: at, To: at + 1}
+		if known, ok := ended[e.Name()]; ok {
+			item = known
+		}
 		if err := f(undelete.Version{Item: item}); err != nil {
 			return false, err
 		}
 	}
 	return isComplete, Fail("list", d.path, err)
+}
+
+// endedSince returns the versions of a time that have ended, by name. That saves a request for each.
+func (d *Dir) endedSince(ctx context.Context, at eggs.Time) map[string]history.Item {
+	ended := map[string]history.Item{}
+	_, _ = d.History(ctx, func(versions []undelete.Version) error { // Versions meets any error again
+		for _, v := range versions {
+			if v.IsOf(at) && v.State != history.Unfinished {
+				ended[string(v.Name)] = v.Item
+			}
+		}
+		return nil
+	})
+	return ended
 }
 
 // Names implements undelete.Dir.
