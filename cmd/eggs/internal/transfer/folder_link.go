@@ -1,11 +1,6 @@
 package transfer
 
-import (
-	"golang.org/x/sys/unix"
-
-	"eggsfs/internal/backoff"
-	"eggsfs/internal/client/undelete"
-)
+import "golang.org/x/sys/unix"
 
 // CopiedFile is a file that a Folder has got, and that may get further names after the folder is closed.
 type CopiedFile struct {
@@ -31,22 +26,11 @@ func (f *Folder) link(to *CopiedFile, name string, replaced *attrs) error {
 		return err
 	}
 	defer n.close()
-	linkAs := func(name string) error {
-		return backoff.Uninterrupted(func() error {
-			return unix.Linkat(unix.AT_FDCWD, n.procPath(), f.n.fd, name, unix.AT_SYMLINK_FOLLOW)
-		})
-	}
-	switch {
-	case n.a.id != to.id:
+	if n.a.id != to.id {
 		return errReplaced
-	case replaced == nil:
-		return linkAs(name)
-	case replaced.isRegular() && n.a.isRegular() && !grantsOf(&n.a).Within(grantsOf(replaced)):
+	}
+	if replaced != nil && replaced.isRegular() && n.a.isRegular() && !grantsOf(&n.a).Within(grantsOf(replaced)) {
 		return unix.EACCES
 	}
-	temp := undelete.DraftName(name)
-	if err := linkAs(temp); err != nil {
-		return err
-	}
-	return f.n.rename(temp, name)
+	return n.addName(f.n, name, replaced != nil)
 }

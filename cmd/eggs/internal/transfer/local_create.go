@@ -171,21 +171,26 @@ func (n *localNode) linker(name string, file fileID) linkFunc {
 		if first.a.id != file {
 			return errReplaced
 		}
-		dir, temp := to.(*localNode), undelete.DraftName(name)
-		link := func(name string) error {
-			return first.viaProc(func(path string) error {
-				return unix.Linkat(unix.AT_FDCWD, path, dir.fd, name, unix.AT_SYMLINK_FOLLOW)
-			})
-		}
-		if err := link(name); err != unix.EEXIST {
-			return refused(err)
-		}
-		if err := link(temp); err != nil {
-			return refusal{err}
-		}
-		defer dir.remove(temp) // rename(2) keeps both names if they are the same file
-		return dir.rename(temp, name)
+		return first.addName(to.(*localNode), name, true)
 	}
+}
+
+// addName gives a file another name. With replace, it replaces the file that has that.
+func (n *localNode) addName(dir *localNode, name string, replace bool) error {
+	link := func(name string) error {
+		return n.viaProc(func(path string) error {
+			return unix.Linkat(unix.AT_FDCWD, path, dir.fd, name, unix.AT_SYMLINK_FOLLOW)
+		})
+	}
+	if err := link(name); err != unix.EEXIST || !replace {
+		return refused(err)
+	}
+	temp := undelete.DraftName(name)
+	if err := link(temp); err != nil {
+		return refusal{err}
+	}
+	defer dir.remove(temp) // rename(2) keeps both names if they are the same file
+	return dir.rename(temp, name)
 }
 
 // descend opens a relative path with O_PATH, and follows no symlink in it.
