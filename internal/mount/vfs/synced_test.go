@@ -355,3 +355,20 @@ func TestSyncedFileOverwrittenAndRenamed(t *testing.T) {
 		})
 	}
 }
+
+// TestSyncedFileIsNotItsOwnOverwrite: the writer of a removed file gets no error, also if that has replaced another.
+func TestSyncedFileIsNotItsOwnOverwrite(t *testing.T) {
+	for name, flags := range map[string]uint32{"O_TRUNC": toCopy, "O_RDWR": unix.O_RDWR} {
+		t.Run(name, func(t *testing.T) {
+			runTwo(t, false, func(a, b *testFS) {
+				a.closeFile(a.open("f", toCopy))
+				h := a.open("f", flags)
+				a.writeAt(h, 0, "one")
+				a.ok(h.Fsync())
+				a.writeAt(h, 3, "two")
+				b.ok(b.Unlink(Caller{}, eggs.Root, "f"))
+				a.closeFile(h)
+			})
+		})
+	}
+}

@@ -30,12 +30,12 @@ type model struct {
 // file is a published file. A changeable one keeps its identity from version to version.
 type file struct {
 	version
-	ino        eggs.InodeID // 0 until a mount has shown it
-	home       string       // it is a link, and has nothing else: see model_links_test.go
-	linkNumber int          // of a link: later ones have a higher number
-	overwrote  *file        // the write-once file whose O_TRUNC has led to it, or nil
-	synced     []string     // of a write-once file: the contents that its writer has published after the first fsync(2)
-	renumbered bool         // a mount may show it under a number of its own, after a write conflict or for a reader
+	ino         eggs.InodeID // 0 until a mount has shown it
+	home        string       // it is a link, and has nothing else: see model_links_test.go
+	linkNumber  int          // of a link: later ones have a higher number
+	overwritten bool         // of a write-once file: an O_TRUNC has led to its replacement
+	synced      []string     // of a write-once file: the contents that its writer has published after the first fsync(2)
+	renumbered  bool         // a mount may show it under a number of its own, after a write conflict or for a reader
 }
 
 // draft is a file as the processes on one mount that have it open see it.
@@ -362,7 +362,10 @@ func (m *model) publish(d *draft) error {
 		if d.base != nil && !d.changeable { // if that still has a name, the draft has its node
 			d.base.renumbered = true
 		}
-		f = &file{version: d.next(), overwrote: d.overwritten(f)}
+		if f != nil && d.origin() != nil && !d.displaces {
+			f.overwritten = true
+		}
+		f = &file{version: d.next()}
 		m.set(d.mount, d.path, f)
 	}
 	for _, other := range m.draftsAt(d.mount, d.path) {
@@ -382,23 +385,13 @@ func (m *model) publish(d *draft) error {
 	return nil
 }
 
-// overwritten returns f, which has the draft's name and may be nil, unless the draft displaces it as another file.
-func (d *draft) overwritten(f *file) *file {
-	if d.origin() == nil || d.displaces {
-		return nil
-	}
-	return f
-}
-
 // fail drops a file whose publish has failed for good.
 func (d *draft) fail() { d.path, d.dirty, d.reserves, d.failed = "", false, false, true }
 
 // orphanError is the result of publishing a file that another mount has removed.
 func (m *model) orphanError(d *draft) error {
-	for f := m.files[d.path]; d.synced && f != nil; f = f.overwrote {
-		if f.overwrote == d.base {
-			return eggs.Stale
-		}
+	if d.synced && d.base != nil && d.base.overwritten {
+		return eggs.Stale
 	}
 	if d.renamed { // and then removed, which a mount can't tell from a move unless it had noticed the rename
 		return optional{eggs.Stale}
