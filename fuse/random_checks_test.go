@@ -58,6 +58,8 @@ type openFile struct {
 	mayReadParts bool // it is an exception of rule 2
 
 	lockedBesideReader bool // another descriptor was open for reading when it got its lock
+	hasLocked          bool
+	hasRivalCreator    bool // another mount has created a file of its name at the same time
 }
 
 func (f *openFile) writes() bool     { return f.flags&unix.O_ACCMODE != unix.O_RDONLY }
@@ -89,6 +91,7 @@ func (f *openFile) succeeded(call string, result callResult) bool {
 	case e == unix.ESTALE && (changes || ends) && f.mayBeStale():
 	case e == unix.ESTALE && call == "unlock" && slices.ContainsFunc(f.files, (*openFile).mayBeStale): // locks.md
 	case e == unix.ESTALE && !f.changeable && call == "read" && f.lockedBesideReader: // locks.md#what-a-lock-protects
+	case e == unix.ESTALE && f.changeable && ends && f.hasLocked && f.hasRivalCreator: // locks.md#local-locks
 	default:
 		f.fail("the call may not fail so")
 	}
@@ -138,6 +141,9 @@ func (f *openFile) noteOpen() {
 	f.names[f.name] = true
 	for _, x := range f.files {
 		f.isOfSynced = f.isOfSynced || f.sharesInode(x) && x.isOfSynced
+		if x.mount != f.mount && x.name == f.name && x.ino != f.ino && x.foundEmpty && f.foundEmpty {
+			f.hasRivalCreator, x.hasRivalCreator = true, true
+		}
 		// The programs of a mount share a new or empty file, as on a local disk (semantics.md#creating-a-file).
 		if f.sharesInode(x) && f.isDocument() && (x.foundEmpty || f.foundEmpty) {
 			f.mayBeMixed = f.mayBeMixed || f.writes() && x.writes()

@@ -262,7 +262,7 @@ func (f *openFile) lock(key string) bool {
 	for f.lockHolders[key] != nil {
 		f.pause()
 	}
-	f.lockHolders[key] = f
+	f.lockHolders[key], f.hasLocked = f, true
 	_, ok := f.use(systemCall{Name: "lock"}, "")
 	f.lockedBesideReader = slices.ContainsFunc(f.files, func(x *openFile) bool { return f.sharesInode(x) && !x.writes() })
 	return ok
