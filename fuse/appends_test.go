@@ -63,6 +63,7 @@ for i in range(100):
     os.write(there, b"there %d\n" % i)
     if i % 3 == 0: os.fsync(there)
 os.close(here); os.close(there)
+os.fstat(reader)  # as tail does; on Linux 6.1 a read alone finds the new lines one call later
 seen += os.read(reader, 1 << 16)
 log = open(os.environ["O"] + "/log", "rb").read()
 assert seen == log and log.count(b"\n") == 201, (seen, log)`)
