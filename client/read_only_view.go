@@ -45,6 +45,11 @@ func (readOnlyView) Moved(context.Context, eggs.InodeID, string, eggs.InodeID) (
 	return false, nil
 }
 
+// Overwritten reports false: nothing is written within a snapshot.
+func (readOnlyView) Overwritten(context.Context, eggs.InodeID, string, eggs.InodeID) (bool, error) {
+	return false, nil
+}
+
 // Quotas returns the current quotas, which do not count snapshots.
 func (v readOnlyView) Quotas(ctx context.Context, dir eggs.InodeID) ([]Quota, error) {
 	return v.c.Quotas(ctx, dir)
