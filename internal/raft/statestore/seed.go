@@ -87,7 +87,6 @@ func (g *Group) TryAlone(l *raft.Log, bugs *bug.Log) (answer any, err error) {
 		bug.Label(label)
 		var caught *bug.Error
 		if answers, _, caught = g.TryBatch([]*raft.Log{l}, bugs); caught != nil {
-			g.restored()
 			done <- caught
 		}
 		close(done)
@@ -96,6 +95,7 @@ func (g *Group) TryAlone(l *raft.Log, bugs *bug.Log) (answer any, err error) {
 		select {
 		case err := <-done:
 			if err != nil {
+				g.restored() // not in the goroutine, which may return from a hang after the store is closed
 				return nil, err
 			}
 			return answers[0], nil
