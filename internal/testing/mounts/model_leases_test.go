@@ -56,7 +56,9 @@ func (m *model) followName(d *draft) {
 		}
 	}
 	if p == "" {
-		d.reserves, d.displaced = false, !isHome(d.path)
+		// Unfinished content of a file whose last link is gone is kept without a name.
+		hadLinks := slices.ContainsFunc(d.siblings, func(f *file) bool { return f.anchored })
+		d.reserves, d.displaced = false, !isHome(d.path) && !hadLinks
 	}
 	d.path = p
 }

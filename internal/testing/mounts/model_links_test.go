@@ -110,6 +110,7 @@ func (m *model) anchor(by *mount, p string) {
 		return
 	}
 	m.homes++
+	f.anchored = true
 	home := path.Join(path.Dir(p), fmt.Sprint("anchor", m.homes), eggs.AnchorName)
 	m.files[home], m.files[p] = f, &file{home: home}
 	for _, earlier := range m.earlier {

@@ -32,6 +32,7 @@ type file struct {
 	version
 	ino         eggs.InodeID // 0 until a mount has shown it
 	home        string       // it is a link, and has nothing else: see model_links_test.go
+	anchored    bool         // it has been moved to a home
 	linkNumber  int          // of a link: later ones have a higher number
 	overwritten bool         // of a write-once file: an O_TRUNC has led to its replacement
 	synced      []string     // of a write-once file: the contents that its writer has published after the first fsync(2)
