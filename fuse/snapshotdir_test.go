@@ -95,7 +95,7 @@ func TestSnapshotOfExpiredTime(t *testing.T) {
 		"cat " + then + "/kept":       "kept\n",
 		"ls " + then + ",partial":     "kept\n",
 		"ls .snapshot/" + timestamp(): "kept\n",
-		"ls .snapshot":                "", // each suggested time is before the removal
+		"ls .snapshot":                "10m\n12h\n1d\n1h\n3h\n", // the removed file is younger than these
 	} {
 		if got := r.sh(run); got != want {
 			t.Errorf("%s: %q, want %q", run, got, want)
