@@ -40,9 +40,9 @@ func (readOnlyView) NewCharge() *Charge { return nil }
 // CachedDir returns 0: a snapshot is not leased.
 func (readOnlyView) CachedDir(eggs.InodeID, string) eggs.InodeID { return 0 }
 
-// Moved reports false: nothing is renamed within a snapshot.
-func (readOnlyView) Moved(context.Context, eggs.InodeID, string, eggs.InodeID) (bool, error) {
-	return false, nil
+// Locate finds nothing: nothing is renamed within a snapshot.
+func (readOnlyView) Locate(context.Context, eggs.InodeID, string, eggs.InodeID, func(*Attr) bool) (Location, error) {
+	return Location{Removed: true}, nil
 }
 
 // Overwritten reports false: nothing is written within a snapshot.

@@ -130,6 +130,9 @@ func fileAttr(r statestore.Reader, at *wire.Attr, id eggs.InodeID, v []byte) *wi
 	}
 	fillFile(at, id, &f)
 	at.Atime, at.Home = f.accessTime(), f.home(id)
+	if at.Home == 0 {
+		at.Dir = f.FirstDir
+	}
 	if f.Anchor != 0 {
 		fillLinks(r, at, f.Anchor)
 	}

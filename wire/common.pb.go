@@ -380,7 +380,10 @@ type Attr struct {
 	Home uint64 `protobuf:"fixed64,33,opt,name=home,proto3" json:"home,omitempty"`
 	// Of a directory: its budget may have erased the versions below it that ended until then; 0: none. Leases don't cover
 	// it. Since version 29.
-	ErasedUntil   int64 `protobuf:"varint,34,opt,name=erased_until,json=erasedUntil,proto3" json:"erased_until,omitempty"`
+	ErasedUntil int64 `protobuf:"varint,34,opt,name=erased_until,json=erasedUntil,proto3" json:"erased_until,omitempty"`
+	// Of a file whose home is 0: the directory to which it was linked or last moved; 0: unknown. It is only a hint, and
+	// leases don't cover it. Since version 33.
+	Dir           uint64 `protobuf:"fixed64,35,opt,name=dir,proto3" json:"dir,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -649,6 +652,13 @@ func (x *Attr) GetHome() uint64 {
 func (x *Attr) GetErasedUntil() int64 {
 	if x != nil {
 		return x.ErasedUntil
+	}
+	return 0
+}
+
+func (x *Attr) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
 	}
 	return 0
 }
@@ -2662,7 +2672,7 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x03uid\x18\x03 \x01(\rH\x00R\x03uid\x88\x01\x01\x12\x18\n" +
 	"\aprogram\x18\x04 \x01(\tR\aprogram\x12\x10\n" +
 	"\x03job\x18\x05 \x01(\tR\x03jobB\x06\n" +
-	"\x04_uid\"\xac\b\n" +
+	"\x04_uid\"\xbe\b\n" +
 	"\x04Attr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2699,7 +2709,8 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x06sealed\x18\x1f \x01(\bR\x06sealed\x12?\n" +
 	"\x0eearlier_access\x18  \x03(\v2\x18.eggs.wire.EarlierAccessR\rearlierAccess\x12\x12\n" +
 	"\x04home\x18! \x01(\x06R\x04home\x12!\n" +
-	"\ferased_until\x18\" \x01(\x03R\verasedUntil\x1a9\n" +
+	"\ferased_until\x18\" \x01(\x03R\verasedUntil\x12\x10\n" +
+	"\x03dir\x18# \x01(\x06R\x03dir\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"o\n" +

@@ -266,6 +266,14 @@ func (m *Attr) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Dir != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Dir))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x99
+	}
 	if m.ErasedUntil != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ErasedUntil))
 		i--
@@ -2499,6 +2507,9 @@ func (m *Attr) SizeVT() (n int) {
 	if m.ErasedUntil != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.ErasedUntil))
 	}
+	if m.Dir != 0 {
+		n += 10
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4675,6 +4686,16 @@ func (m *Attr) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 					break
 				}
 			}
+		case 35:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Dir", wireType)
+			}
+			m.Dir = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Dir = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

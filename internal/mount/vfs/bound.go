@@ -5,7 +5,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/errkind"
 )
 
 // A bind mount of a file holds its node, and the kernel opens that without a lookup. The node of a changeable file
@@ -65,16 +64,12 @@ func (fs *FS) followRename(ctx context.Context, node eggs.InodeID, lost dentry) 
 	if lost.inAnchor() {
 		return nil, nil
 	}
-	first := fs.inodes.firstOf(node)
-	moved, err := fs.client.Moved(ctx, lost.dir, lost.name, first)
-	if !moved || err != nil {
-		return nil, errkind.IgnoreNotExist(err)
+	t := fs.inodes
+	found, err := fs.client.Locate(ctx, lost.dir, lost.name, t.versionOf(node), versionsOf(t.firstOf(node)))
+	if found.Attr != nil {
+		fs.names.put(node, homeOf(found.Attr, dentry{found.Dir, found.Name}))
 	}
-	at, a, err := fs.searchVersion(ctx, lost.dir, first)
-	if a != nil {
-		fs.names.put(node, homeOf(a, at))
-	}
-	return a, err
+	return found.Attr, err
 }
 
 // mayHaveMissedVersion reports whether a node that is not open may have changed since its lookup, as that of a bind

@@ -233,28 +233,23 @@ func TestCatchUp(t *testing.T) {
 	})
 }
 
-// TestLogMovedToAnotherDirectory: the lines of an open log follow it. They were lost with an error of close(2), which
-// shells ignore. If the file is out of reach, write(2) fails.
+// TestLogMovedToAnotherDirectory: the lines of an open log follow it. If it is removed in a directory where the mount
+// has not seen it, write(2) fails, since shells ignore an error of close(2).
 func TestLogMovedToAnotherDirectory(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
-		dir := eggs.Root
-		for range maxSearchedDirs {
-			e, err := m.Mkdir(Caller{}, dir, "d", 0o755)
-			m.ok(err)
-			dir = e.ID
-		}
-		near, err := m.Mkdir(Caller{}, eggs.Root, "old", 0o755)
+		old, err := m.Mkdir(Caller{}, eggs.Root, "old", 0o755)
 		m.ok(err)
 		m.appendLine("log", "one\n")
 		h := m.open("log", toAppend)
-		for _, move := range [][2]eggs.InodeID{{eggs.Root, near.ID}, {near.ID, eggs.Root}} {
+		for _, move := range [][2]eggs.InodeID{{eggs.Root, old.ID}, {old.ID, eggs.Root}} {
 			m.ok(m.other.Rename(m.ctx, move[0], "log", move[1], "log", false))
 			m.append(h, "more\n")
 			m.Poll()
 		}
 		m.published("log", "one\nmore\nmore\n")
 
-		m.ok(m.other.Rename(m.ctx, eggs.Root, "log", dir, "log", false))
+		m.ok(m.other.Rename(m.ctx, eggs.Root, "log", old.ID, "log", false))
+		m.ok(m.other.Unlink(m.ctx, old.ID, "log", 0))
 		m.Poll()
 		if err := h.Write(Caller{}, []byte("x"), 0, toAppend, false); eggs.KindOf(err) != eggs.Stale {
 			m.t.Errorf("write: %v, want Stale", err)

@@ -59,14 +59,14 @@ func (x *Export) LookupHandle(ctx context.Context, node eggs.InodeID) (Entry, er
 	if !known {
 		return Entry{}, errStaleHandle
 	}
-	at, a, _, err := fs.findFile(ctx, at, fs.inodes.versionOf(node), node)
+	p, err := fs.findFile(ctx, at, fs.inodes.versionOf(node), versionsOf(node))
 	switch {
-	case a == nil:
+	case p.version == nil:
 		return Entry{}, cmp.Or[error](err, errStaleHandle)
-	case a.Anchor != 0 && !at.inAnchor():
-		return fs.lookupLink(ctx, Caller{}, at, a)
+	case p.at != p.home():
+		return fs.lookupLink(ctx, Caller{}, p.at, p.version)
 	}
-	return fs.lookupFile(ctx, Caller{}, at, a)
+	return fs.lookupFile(ctx, Caller{}, p.at, p.version)
 }
 
 // lastName returns the name or the home at which a file was last seen.

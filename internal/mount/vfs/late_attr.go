@@ -106,7 +106,7 @@ func (fs *FS) newestVersion(at dentry, id, first eggs.InodeID) (*client.Attr, er
 	}
 	a, err := fs.lookupVersion(fs.ctx, at, first)
 	if a == nil && err == nil { // another mount may have linked the file, and removed this name
-		return fs.findLinked(fs.ctx, at, id, first)
+		return fs.findLinked(fs.ctx, at, id, versionsOf(first))
 	}
 	return a, err
 }

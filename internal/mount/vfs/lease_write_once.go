@@ -245,19 +245,17 @@ func (f writeOnce) find(ctx context.Context, id eggs.InodeID, lastName string) (
 		}
 		return home, linked, nil
 	}
+	isVersion := func(v *client.Attr) bool { return nodeOf(v) == nodeOf(&a) || v.ID == f.lease.Successor() }
 	for _, name := range slices.Compact([]string{at.name, lastName}) {
-		if moved, err := fs.client.Moved(ctx, at.dir, name, nodeOf(&a)); !moved || err != nil {
+		switch found, err := fs.client.Locate(ctx, at.dir, name, id, isVersion); {
+		case err != nil || found.Removed:
 			return dentry{}, e, err
+		case found.Attr != nil:
+			to := homeOf(found.Attr, dentry{found.Dir, found.Name})
+			return to, client.Entry{Target: found.Attr.ID, Attr: found.Attr}, nil
 		}
 	}
-	to, moved, err := fs.searchVersion(ctx, at.dir, nodeOf(&a))
-	if successor := f.lease.Successor(); moved == nil && err == nil && successor != 0 {
-		to, moved, err = fs.searchVersion(ctx, at.dir, successor)
-	}
-	if moved == nil {
-		return at, client.Entry{}, err
-	}
-	return homeOf(moved, to), client.Entry{Target: moved.ID, Attr: moved}, nil
+	return at, client.Entry{}, nil
 }
 
 // relink follows another client's rename or link of the file that will be replaced. io is held.

@@ -3,17 +3,10 @@ package vfs
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/claim"
-)
-
-// Bounds of the search for a file that another mount has renamed. Each takes about a second.
-const (
-	maxSearched     = 1 << 16 // names
-	maxSearchedDirs = 256
 )
 
 var errMovedAway = eggs.E("", eggs.Conflict, "another mount has moved the file, and this one has not found it")
@@ -28,23 +21,45 @@ func (fs *FS) lookupVersion(ctx context.Context, at dentry, first eggs.InodeID) 
 	return e.Attr, nil
 }
 
-// findFile returns the name and the newest version of a file whose version id was last seen at a name. If the version
-// is nil, moved says whether the file may still have a name.
-func (fs *FS) findFile(ctx context.Context, at dentry, id, first eggs.InodeID) (
-	_ dentry, a *client.Attr, moved bool, err error,
-) {
-	a, err = fs.lookupVersion(ctx, at, first)
-	if a == nil && err == nil && !at.inAnchor() {
-		a, err = fs.findLinked(ctx, at, id, first)
-	}
-	if a == nil && err == nil && !at.inAnchor() {
-		moved, err = fs.client.Moved(ctx, at.dir, at.name, first)
-	}
-	if a == nil && err == nil && moved {
-		at, a, err = fs.searchVersion(ctx, at.dir, first)
-	}
-	return at, a, moved, err
+// place is the result of a search for a file.
+type place struct {
+	at       dentry       // the name by which it was found, which may be a link; otherwise its last known name
+	version  *client.Attr // the current one; nil: it was not found
+	moved    bool         // it was not found, and may still have a name
+	occupant eggs.InodeID // the other file that has its last known name, or 0
 }
+
+// versionsOf returns a function that recognizes the versions of the file whose first version is first.
+func versionsOf(first eggs.InodeID) func(*client.Attr) bool {
+	return func(a *client.Attr) bool { return nodeOf(a) == first }
+}
+
+// findFile searches for a file whose version known was last seen at a name. known is 0 for a new file, which can
+// only be at that name.
+func (fs *FS) findFile(ctx context.Context, at dentry, known eggs.InodeID, isVersion func(*client.Attr) bool) (
+	place, error,
+) {
+	e, err := fs.entryAt(ctx, at)
+	if e.Attr != nil && isVersion(e.Attr) {
+		return place{at: at, version: e.Attr}, nil
+	}
+	missing := place{at: at, occupant: e.Target}
+	if err != nil || at.inAnchor() || known == 0 {
+		return missing, err
+	}
+	if a, err := fs.findLinked(ctx, at, known, isVersion); a != nil || err != nil {
+		return place{at: homeOf(a, at), version: a}, err
+	}
+	found, err := fs.client.Locate(ctx, at.dir, at.name, known, isVersion)
+	if found.Attr != nil {
+		return place{at: dentry{found.Dir, found.Name}, version: found.Attr}, nil
+	}
+	missing.moved = !found.Removed
+	return missing, err
+}
+
+// home returns where the versions of the file are published.
+func (p place) home() dentry { return homeOf(p.version, p.at) }
 
 // locate returns the newest version of a changeable file that has been published. It follows another mount's rename.
 // It returns nil when the file has become an orphan. io is held.
@@ -52,19 +67,19 @@ func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
 	if f.standing() == claim.Superseded {
 		return nil, nil
 	}
-	at, a, moved, err := f.fs.findFile(ctx, f.info().at, cmp.Or(f.id, f.identity()), f.identity())
-	if err != nil {
+	p, err := f.fs.findFile(ctx, f.info().at, cmp.Or(f.id, f.identity()), versionsOf(f.identity()))
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if a != nil {
-		f.link(homeOf(a, at))
-		f.isLog.Store(isMarkedWithin(a, logMarkTime))
-	} else if moved {
+	case p.version != nil:
+		f.link(p.home())
+		f.isLog.Store(isMarkedWithin(p.version, logMarkTime))
+	case p.moved:
 		f.becomeOrphan(claim.MovedAway)
-	} else {
+	default:
 		f.becomeOrphan(claim.Removed)
 	}
-	return a, nil
+	return p.version, nil
 }
 
 // identity returns the first version of the file, or 0 if none is published. io is held.
@@ -76,46 +91,6 @@ func (f *file) becomeOrphan(how claim.Standing) {
 	if f.info().at.inAnchor() {
 		f.leaveAnchor()
 	}
-}
-
-// searchVersion searches for the file whose first version is first: in a directory, and then in those around it below
-// the mount point and in the same volume, the nearest first. Nothing in the cluster leads from a file to its name.
-func (fs *FS) searchVersion(ctx context.Context, dir, first eggs.InodeID) (dentry, *client.Attr, error) {
-	dirs, names := []eggs.InodeID{dir}, 0
-	add := func(id eggs.InodeID) {
-		if id.IsDir() && len(dirs) < maxSearchedDirs && !slices.Contains(dirs, id) {
-			dirs = append(dirs, id)
-		}
-	}
-	for i := 0; i < len(dirs); i++ {
-		for page, err := range client.EntryPages(ctx, fs.client, dirs[i], nextPage, true) {
-			if err != nil && eggs.KindOf(err) != eggs.NotExist {
-				return dentry{}, nil, err
-			}
-			for _, e := range page {
-				if e.Attr != nil && nodeOf(e.Attr) == first {
-					return dentry{dirs[i], e.Name}, e.Attr, nil
-				}
-				if e.Attr == nil || !e.Attr.IsVolume() {
-					add(e.Target)
-				}
-			}
-			if names += len(page); names >= maxSearched {
-				return dentry{}, nil, nil
-			}
-		}
-		if dirs[i] == fs.config.Root {
-			continue
-		}
-		a, err := fs.client.Stat(ctx, dirs[i])
-		if err != nil && eggs.KindOf(err) != eggs.NotExist {
-			return dentry{}, nil, err
-		}
-		if !a.IsVolume() {
-			add(cmp.Or(a.Owner, a.LastOwner))
-		}
-	}
-	return dentry{}, nil, nil
 }
 
 // updateName follows what other mounts have done to the name of a changeable file. io must not be held.

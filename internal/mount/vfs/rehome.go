@@ -135,7 +135,7 @@ func (f *file) recoverName() error {
 		home, err = f.fs.findHome(f.fs.ctx, f.origin())
 	} else {
 		var a *client.Attr
-		a, err = f.fs.findLinked(f.fs.ctx, s.at, f.id, f.first)
+		a, err = f.fs.findLinked(f.fs.ctx, s.at, f.id, versionsOf(f.first))
 		home = homeOf(a, dentry{})
 	}
 	if home != (dentry{}) {

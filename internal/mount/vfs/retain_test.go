@@ -319,7 +319,7 @@ func TestNamedInputsCostNoChanges(t *testing.T) {
 		time.Sleep(2 * retainInterval)
 		var searches atomic.Int32
 		m.hook.Set(func(c memcluster.Call) error {
-			if c.Op == "Moved" || c.Op == "ReadDir" {
+			if c.Op == "Locate" || c.Op == "ReadDir" {
 				searches.Add(1)
 			}
 			return nil

@@ -44,39 +44,13 @@ func init() {
 	}})
 }
 
-func init() {
-	const says = "a file that was moved is distinguished from one that was removed"
-	Contracts = append(Contracts, Contract{says, func(t *testing.T, r *Fixture) {
-		for name, moved := range map[string]bool{"moved": true, "removed": false} {
-			first, err := r.next(t, r, name, "1", client.Succession{New: true})
-			want(t, err, eggs.Other)
-			_, err = r.next(t, r.Other, name, "2", client.Succession{First: first, Follows: first, Replaces: first})
-			want(t, err, eggs.Other)
-			if moved {
-				want(t, r.Other.Rename(r.Ctx, r.Dir, name, r.Dir, "elsewhere", false), eggs.Other)
-			} else {
-				want(t, r.Other.Unlink(r.Ctx, r.Dir, name, 0), eggs.Other)
-			}
-			_, err = r.next(t, r.Other, name, "another file", client.Succession{New: true})
-			want(t, err, eggs.Other)
-			if got, err := r.API.(tracker).Moved(r.Ctx, r.Dir, name, first); err != nil || got != moved {
-				t.Errorf("%s: Moved says %v, %v", name, got, err)
-			}
-		}
-	}})
-}
-
 // Methods of a client and its writers that Memory has too.
 type (
 	archiver  interface{ Archive(context.Context) error }
 	successor interface{ Succeed(client.Succession) }
-	tracker   interface {
-		Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error)
-	}
 )
 
 var (
 	_ archiver  = (*writer)(nil)
 	_ successor = (*writer)(nil)
-	_ tracker   = (*Memory)(nil)
 )

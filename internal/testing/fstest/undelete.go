@@ -1,9 +1,7 @@
 package fstest
 
 import (
-	"cmp"
 	"context"
-	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -81,20 +79,4 @@ func (m *Memory) ResurrectDir(ctx context.Context, target, dir eggs.InodeID, nam
 	n.attr.Removed, n.attr.Owner, n.attr.Ctime = false, dir, now
 	d.set(name, target, now)
 	return nil
-}
-
-// Moved reports whether a file was renamed away from a name.
-func (m *Memory) Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error) {
-	if err := m.begin(ctx, "Moved", dir, name); err != nil {
-		return false, err
-	}
-	defer m.s.mu.Unlock()
-	if d := m.s.inodes[dir]; d != nil {
-		for _, v := range slices.Backward(d.past[name]) {
-			if n := m.s.inodes[v.Target]; n != nil && cmp.Or(n.attr.First, v.Target) == first {
-				return !v.Owned, nil
-			}
-		}
-	}
-	return true, nil
 }

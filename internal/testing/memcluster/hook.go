@@ -211,12 +211,14 @@ func (c *Hooked) StatFS(ctx context.Context) (client.StatFS, error) {
 	return c.Client.StatFS(ctx)
 }
 
-// Moved runs the hook first.
-func (c *Hooked) Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error) {
-	if err := c.hook.run("Moved", dir, name); err != nil {
-		return false, err
+// Locate runs the hook first.
+func (c *Hooked) Locate(
+	ctx context.Context, dir eggs.InodeID, name string, known eggs.InodeID, isVersion func(*client.Attr) bool,
+) (client.Location, error) {
+	if err := c.hook.run("Locate", dir, name); err != nil {
+		return client.Location{}, err
 	}
-	return c.Client.Moved(ctx, dir, name, first)
+	return c.Client.Locate(ctx, dir, name, known, isVersion)
 }
 
 // ChangeXattr runs the hook first.
