@@ -44,14 +44,12 @@ type Position struct {
 	Unlocated bool // and the file may have left the lease's directory
 }
 
-// Holder is a file's lease, if it has one. Lease, Exists, State, Shared and the methods of successor.go need no lock;
-// other calls must not overlap.
+// Holder is a file's lease, if it has one. Lease, Exists, State and Shared need no lock; other calls
+// must not overlap.
 type Holder struct {
 	lease   atomic.Pointer[registration.Lease]
 	history History
 	base    eggs.InodeID // the newest version that is known to precede the unpublished changes
-
-	successor atomic.Uint64 // of a write-once file: see Successor
 
 	// Changeable files.
 	seen      Position
@@ -103,7 +101,6 @@ func (h *Holder) swap(l *registration.Lease) (endOld func()) {
 // Detach leaves the file without a lease. Other mounts get its rights when the caller ends it.
 func (h *Holder) Detach() (end func()) {
 	h.history = History{}
-	h.SetSuccessor(0)
 	return h.swap(nil)
 }
 
@@ -214,7 +211,6 @@ func (h *Holder) TakeByName(ctx context.Context, l *registration.Lease) error {
 	err := h.Transfer(ctx, l, writelease.None, func(context.Context) error { return nil })
 	if err == nil {
 		h.history.Retaken, h.history.Unrelated = false, true
-		h.SetSuccessor(0)
 	}
 	return err
 }

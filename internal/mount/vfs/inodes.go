@@ -109,6 +109,14 @@ func (t *inodeTable) twinFile(node eggs.InodeID) *file {
 // nodeOf is the first version of a file, which identifies it. It is also the file's node, unless another is assigned.
 func nodeOf(a *client.Attr) eggs.InodeID { return cmp.Or(a.First, a.ID) }
 
+// idOf returns the id of a, or 0 if it is nil.
+func idOf(a *client.Attr) eggs.InodeID {
+	if a == nil {
+		return 0
+	}
+	return a.ID
+}
+
 // firstOf returns the first version of the file that a node shows.
 func (t *inodeTable) firstOf(node eggs.InodeID) eggs.InodeID {
 	return cmp.Or(t.get(node).first, nodes.Base(node))
@@ -196,8 +204,8 @@ func (t *inodeTable) insert(f *file) {
 	}
 	// Only the versions that are on their way. An earlier one may be of a file that another mount has renamed.
 	for _, x := range t.files[f.at] {
-		if x.siblings.sending != 0 {
-			f.siblings.add(x.siblings.sending)
+		if x.own.sending != 0 {
+			f.own.add(x.own.sending)
 		}
 	}
 	if f.hasName() {

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"context"
 
 	"eggsfs/client"
@@ -158,7 +157,7 @@ func (f *changeable) locateLeased(ctx context.Context) (*client.Attr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newest, f.lease.Located(ctx, cmp.Or(newest, &client.Attr{}).ID, f.id, f.state.unpublished())
+	return newest, f.lease.Located(ctx, idOf(newest), f.id, f.state.unpublished())
 }
 
 // catchUpToLease moves the content to the newest version. The kernel's pages stay: those of bytes that other holders

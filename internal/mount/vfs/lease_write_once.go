@@ -3,7 +3,6 @@ package vfs
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -12,14 +11,6 @@ import (
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/leasing"
-)
-
-const (
-	// maxSiblings is how many publishes of other open files of its name a file remembers. It needs those that are in
-	// progress at once, and the last one.
-	maxSiblings = 1024
-	// maxSiblingRaces is after how many lost races a file replaces a sibling's version without a condition.
-	maxSiblingRaces = 3
 )
 
 var errSecondWriter = &eggs.Error{Kind: eggs.ReadOnly, Err: registration.ErrRefused}
@@ -61,7 +52,7 @@ func (f writeOnce) checkLease(ctx context.Context, a access) (*writelease.Reques
 
 // checkStillEmpty refuses the first write in place if another mount has published content since the file was opened.
 func (f writeOnce) checkStillEmpty(ctx context.Context, newest eggs.InodeID) error {
-	if newest == 0 || f.lease.IsBase(newest) || f.isSiblings(newest) {
+	if newest == 0 || f.lease.IsBase(newest) || f.publishedByThisMount(newest) {
 		return nil
 	}
 	a, err := f.fs.client.Stat(ctx, newest)
@@ -142,13 +133,13 @@ func (f writeOnce) renewLease(ctx context.Context) (err error) {
 // versionToLease returns the version for the lease that replaces the present one. A lease that has stayed behind in
 // another directory has missed what this mount has published since the move. io is held.
 func (f writeOnce) versionToLease(ctx context.Context, s registration.LeaseState) (eggs.InodeID, error) {
-	at, successor := f.info().at, f.lease.Successor()
-	if s.Dir == at.dir || successor == 0 {
+	at := f.info().at
+	if s.Dir == at.dir {
 		return s.File, nil
 	}
 	e, err := f.fs.entryAt(ctx, at)
-	if e.Target == successor {
-		return successor, err
+	if f.publishedByThisMount(e.Target) {
+		return e.Target, err
 	}
 	return s.File, err
 }
@@ -156,106 +147,91 @@ func (f writeOnce) versionToLease(ctx context.Context, s registration.LeaseState
 // leaseAgain takes a lease for a descriptor that is written after its file was published. Without a lease meanwhile, an
 // overwrite by another mount cannot be told from an unrelated file, so both refuse the write. io is held.
 func (f writeOnce) leaseAgain(ctx context.Context) error {
-	at, e, err := f.find(ctx, f.id, f.info().at.name)
+	p, err := f.find(ctx, f.id)
 	switch {
 	case err != nil:
 		return err
-	case e.Target == 0 && at == (dentry{}):
+	case p.current() == 0 && !p.moved:
 		f.loseName(claim.Removed, causeDisplaced)
 		return nil
-	case e.Target != f.id && !f.isSiblings(e.Target):
+	case p.current() != f.id && !f.publishedByThisMount(p.current()):
 		return errSecondWriter
 	}
-	f.relink(at)
+	f.relink(p.home())
 	return f.leaseByName(ctx)
 }
 
-// locate returns the entry that the publish replaces, which is empty for a free name. It follows other clients'
-// renames, and makes the file an orphan if they have removed or displaced it. The file has a lease. io is held.
-func (f writeOnce) locate(ctx context.Context) (client.Entry, error) {
+// locate returns the version that the publish replaces, or nil if the name is free. It follows other clients' renames,
+// and makes the file an orphan if they have removed or displaced it. The file has a lease. io is held.
+func (f writeOnce) locate(ctx context.Context) (*client.Attr, error) {
 	for {
-		s, at := f.lease.State(), f.info().at
-		to, e, err := f.find(ctx, s.File, s.Name)
+		leased := f.lease.State().File
+		p, err := f.find(ctx, leased)
 		if err != nil {
-			return e, err
+			return nil, err
 		}
-		found := to != dentry{} && (e.Target == s.File || f.isSiblings(e.Target) || f.isContinuation(e))
-		if !found || s.File == 0 {
+		covered := p.version != nil && f.isCovered(p.version, leased)
+		if !covered || leased == 0 {
 			if _, err := f.lease.Refresh(ctx, false); err != nil {
-				return e, err
+				return nil, err
 			}
 		}
-		switch now, conflicts := f.lease.State(), !f.lease.MayReplace(e.Target); {
+		isFree := leased == 0 && p.current() == 0 && !p.at.inAnchor()
+		conflicts := p.current() != 0 && !f.lease.MayReplace(p.current())
+		switch now := f.lease.State(); {
 		case now.Superseded:
 			f.loseName(claim.Removed, causeSuperseded)
-		case now.File != s.File:
+		case now.File != leased:
 			continue
-		case found, to.inAnchor() && !conflicts: // an anchor has only versions of one file
-			f.relink(to)
-			return e, nil
-		case conflicts && f.lease.Is(leasing.Undecided) && e.Target != 0: // it has not begun
+		case covered, isFree, p.version != nil && !conflicts:
+			f.relink(p.home())
+			return p.version, nil
+		case conflicts && f.lease.Is(leasing.Undecided): // it has not begun
 			if err := f.lease.TakeByName(ctx, f.newLease(0, true, true)); err != nil {
-				return e, err
+				return nil, err
 			}
 			continue
-		case conflicts && e.Target != 0:
-			return e, f.giveUp(f.leaseLostError(), false)
-		case e.Target.IsDir() && f.body.Size() > 0: // the name can have no version that would keep the content
+		case conflicts:
+			return nil, f.giveUp(f.leaseLostError(), false)
+		case p.current().IsDir() && f.body.Size() > 0: // the name can have no version that would keep the content
 			cause := errors.New("a directory has taken the name")
-			return e, f.giveUp(f.errorOf("fuse.publish", eggs.IsDir, cause), false)
-		case to == at && e.Target == 0:
+			return nil, f.giveUp(f.errorOf("fuse.publish", eggs.IsDir, cause), false)
+		case p.moved:
 			f.loseName(claim.MovedAway, "another client has moved it, and this mount has not found it")
 		default:
 			f.loseName(claim.Removed, causeDisplaced)
 		}
-		return client.Entry{}, nil
+		return nil, nil
 	}
 }
 
-// find looks for the version id of the file, which is 0 for a new one. lastName is another name that it may have had in
-// its directory. The results are:
-//
-//	its name and entry                    it was found, or has hard links and another version
-//	no name, and what has the old one     it was removed or replaced
-//	its old name, and no entry            it was moved out of reach
-func (f writeOnce) find(ctx context.Context, id eggs.InodeID, lastName string) (dentry, client.Entry, error) {
+// isCovered reports whether a lease on one version covers another: that is the same, or this mount's, or another
+// mount's writer has published it after an fsync(2), which moves no write-once lease. io is held.
+func (f writeOnce) isCovered(a *client.Attr, leased eggs.InodeID) bool {
+	continues := a.First != 0 && (a.First == leased || a.First == nodeOf(&f.base))
+	return a.ID == leased || continues || f.publishedByThisMount(a.ID)
+}
+
+// find searches for the file, whose newest version is known unless it has hard links. known is 0 for a new file. The
+// origin of a version does not suffice to recognize it, since a restored copy has that too. io is held.
+func (f writeOnce) find(ctx context.Context, known eggs.InodeID) (place, error) {
 	fs, at := f.fs, f.info().at
-	e, err := fs.entryAt(ctx, at)
-	switch {
-	case err != nil:
-		return at, e, err
-	case at.inAnchor() && e.Target == 0:
-		return dentry{}, e, nil
-	case e.Anchor != 0 && f.isContinuation(e): // a version after the leased one has been linked
-		e.Target = e.Attr.ID
-		return homeOf(e.Attr, at), e, nil
-	case at.inAnchor() || e.Target == id || f.isSiblings(e.Target) || f.isContinuation(e):
-		return at, e, nil
-	case id == 0:
-		return dentry{}, e, nil
+	isVersion := func(a *client.Attr) bool {
+		return f.isCovered(a, known) || at.inAnchor() || a.Anchor != 0 && f.hasVersion(a)
 	}
-	a, err := fs.client.Stat(ctx, id)
-	if err != nil || a.Transient {
-		return dentry{}, e, errkind.IgnoreNotExist(err)
+	p, err := fs.findFile(ctx, at, known, isVersion)
+	if s := f.lease.State(); p.moved && err == nil && s.Dir == at.dir && s.Name != at.name {
+		var atLeased place // known has never had the file's name if it was published after a rename
+		atLeased, err = fs.findFile(ctx, dentry{s.Dir, s.Name}, known, isVersion)
+		p.moved = atLeased.moved || atLeased.version != nil
 	}
-	if home := homeOf(&a, at); home.inAnchor() {
-		linked, err := fs.client.Lookup(ctx, home.dir, home.name)
-		if err != nil {
-			return dentry{}, e, errkind.IgnoreNotExist(err)
-		}
-		return home, linked, nil
+	if !p.moved || err != nil {
+		return p, err
 	}
-	isVersion := func(v *client.Attr) bool { return nodeOf(v) == nodeOf(&a) || v.ID == f.lease.Successor() }
-	for _, name := range slices.Compact([]string{at.name, lastName}) {
-		switch found, err := fs.client.Locate(ctx, at.dir, name, id, isVersion); {
-		case err != nil || found.Removed:
-			return dentry{}, e, err
-		case found.Attr != nil:
-			to := homeOf(found.Attr, dentry{found.Dir, found.Name})
-			return to, client.Entry{Target: found.Attr.ID, Attr: found.Attr}, nil
-		}
-	}
-	return at, client.Entry{}, nil
+	a, err := fs.client.Stat(ctx, known)
+	lostAllLinks := a.Anchor != 0 && a.Links == 0
+	p.moved = err == nil && !a.Transient && !lostAllLinks
+	return p, errkind.IgnoreNotExist(err)
 }
 
 // relink follows another client's rename or link of the file that will be replaced. io is held.
@@ -267,53 +243,6 @@ func (f writeOnce) relink(to dentry) {
 	default:
 		f.fs.inodes.relink(f.file, to)
 	}
-}
-
-// noteSending tells the file's siblings that a version of this mount may get its name. They are the other open files of
-// the name, and the other overwrites of the same file. Among them, the last close wins. io is held.
-func (f *file) noteSending(id eggs.InodeID) {
-	t := f.fs.inodes
-	t.mu.Lock()
-	f.siblings.sending = id // for the files that are opened from now on
-	t.mu.Unlock()
-	siblings := slices.DeleteFunc(t.filesAt(f.info().at), f.replacesOtherFile)
-	for _, x := range f.otherOverwrites() {
-		x.lease.SetSuccessor(id)
-		if !slices.Contains(siblings, x) {
-			siblings = append(siblings, x)
-		}
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, x := range siblings {
-		x.siblings.add(id)
-	}
-}
-
-// otherOverwrites returns the mount's other unpublished overwrites of the leased file. They may have other names, since
-// each open file notices another client's rename by itself.
-func (f *file) otherOverwrites() []*file {
-	own := f.lease.Versions()
-	if own.IsEmpty() {
-		return nil
-	}
-	unpublished := f.fs.inodes.where(func(x *file) bool { return x != f && x.state.unpublished() })
-	return slices.DeleteFunc(unpublished, func(x *file) bool { return !own.Overlaps(x.lease.Versions()) })
-}
-
-// replacesOtherFile reports whether two open files of one name overwrite different files, as after another mount's
-// rename that one of them has not noticed yet.
-func (f *file) replacesOtherFile(x *file) bool {
-	a, b := f.lease.State(), x.lease.State()
-	return x != f && a.Dir != 0 && b.Grants > 0 && a.File != b.File && !x.isSiblings(a.File) && !f.isSiblings(b.File)
-}
-
-// isSiblings reports whether this mount has published a version under the file's name, or over the same file, while
-// the file was open.
-func (f *file) isSiblings(version eggs.InodeID) bool {
-	f.fs.inodes.mu.RLock()
-	defer f.fs.inodes.mu.RUnlock()
-	return f.siblings.has(version)
 }
 
 // leaseReopened gives a published file that is opened for writing its lease. It counts the handle, so that no other

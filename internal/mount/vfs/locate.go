@@ -58,6 +58,17 @@ func (fs *FS) findFile(ctx context.Context, at dentry, known eggs.InodeID, isVer
 	return missing, err
 }
 
+// current returns the version that was found, or else the file that has displaced it, or 0.
+func (p place) current() eggs.InodeID {
+	switch {
+	case p.version != nil:
+		return p.version.ID
+	case p.moved:
+		return 0
+	}
+	return p.occupant
+}
+
 // home returns where the versions of the file are published.
 func (p place) home() dentry { return homeOf(p.version, p.at) }
 

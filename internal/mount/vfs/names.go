@@ -60,7 +60,7 @@ func (t *inodeTable) supersede(f *file) {
 	for _, x := range slices.Clone(t.files[f.at]) {
 		switch {
 		case x == f:
-		case x.lease.Exists() && !f.isChangeable() && !x.siblings.has(f.id): // see replacesOtherFile
+		case x.lease.Exists() && !f.isChangeable() && !slices.Contains(x.own.sent, f.id): // it is no sibling
 		case x.state.unpublished():
 			x.claim.FoundTaken()
 		case x.isChangeable(), x.publishedBySync.Load(), isRenamed, f.base.ID != 0 && x.hasVersion(&f.base):

@@ -195,7 +195,7 @@ func TestSiblingOnItsWay(t *testing.T) {
 		a.writeAt(first, 0, "first")
 		first.file.noteSending(first.file.node) // as its close does before the link
 		last := a.openToOverwrite(2, at)
-		if !last.file.isSiblings(first.file.node) {
+		if !last.file.publishedByThisMount(first.file.node) {
 			t.Error("the version on its way is no sibling")
 		}
 		a.closeFile(first)

@@ -65,18 +65,18 @@ func (f writeOnce) commit(origin) error {
 	return nil
 }
 
-// mergeReplaced merges the attributes of the entry that the publish replaces. sameFile: that is known to be a version
-// of the file that was opened. io is held.
-func (f writeOnce) mergeReplaced(e client.Entry, sameFile bool) {
-	if e.Target != f.origin() { // its publisher may have resized the link
+// mergeReplaced merges the attributes of what the publish replaces, which may be nil. sameFile: that is known to be a
+// version of the file that was opened. io is held.
+func (f writeOnce) mergeReplaced(a *client.Attr, sameFile bool) {
+	if idOf(a) != f.origin() { // its publisher may have resized the link
 		f.counted = linkSize{}
 	}
 	switch {
-	case e.Attr == nil || e.Target.Kind() != eggs.KindFile:
+	case a == nil || a.ID.Kind() != eggs.KindFile:
 		f.setBase(client.Attr{})
 	case f.base.ID == 0:
-	case sameFile, areVersions(e.Attr, &f.base), f.info().at.inAnchor(), !grantsMore(e.Attr, &f.base):
-		f.mergeAttr(e.Attr)
+	case sameFile, areVersions(a, &f.base), f.info().at.inAnchor(), !grantsMore(a, &f.base):
+		f.mergeAttr(a)
 	}
 }
 
@@ -103,11 +103,11 @@ func (f writeOnce) beforeRename() error {
 	if err := f.endReservationIfTaken(f.fs.ctx); err != nil || f.isExclusive() {
 		return err
 	}
-	e, err := f.locate(f.fs.ctx)
+	a, err := f.locate(f.fs.ctx)
 	if f.err != nil { // its writers get that
 		return nil
 	}
-	if e.Target != 0 { // another mount may have published the same new file
+	if a != nil { // another mount may have published the same new file
 		f.claim.FoundTaken()
 	}
 	return err

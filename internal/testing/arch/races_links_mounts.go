@@ -5,9 +5,8 @@ var mountLinkRaces = []Race{
 	{
 		"another mount links a log and removes its name", "internal/mount/vfs",
 		"TestLinkAndUnlinkOfOpenFile/changeable=true",
-		"locate finds a file that has lost its name by its anchor, or else by a search",
-		append(off("internal/mount/vfs/locate.go", "a, err = fs.findLinked(ctx, at, id, first)"),
-			off("internal/mount/vfs/locate.go", "at, a, err = fs.searchVersion(ctx, at.dir, first)")...),
+		"findFile finds a file that has lost its name by its anchor",
+		cut("internal/mount/vfs/locate.go", "at.inAnchor() || known == 0 {", "at.inAnchor() || known == 0 || OFF {"),
 	},
 	{
 		"another mount links a file and removes its name between the two OPENs of an overwrite", "internal/mount/vfs",
@@ -19,8 +18,8 @@ var mountLinkRaces = []Race{
 	{
 		"an overwrite is published after the first link", "internal/mount/vfs", "TestFirstLinkDuringOverwrite",
 		"the publish names the version that it replaces",
-		cut("internal/mount/vfs/succession.go", "} else if isSiblings && try >= maxSiblingRaces {",
-			"} else if OFF || isSiblings && try >= maxSiblingRaces {"),
+		cut("internal/mount/vfs/succession.go", "} else if isOwn && try >= maxSiblingRaces {",
+			"} else if OFF || isOwn && try >= maxSiblingRaces {"),
 	},
 	{
 		"a first link between the lookup and the unlink of an open file", "internal/mount/vfs",
