@@ -64,8 +64,8 @@ func (o *overlay) pieces(dir eggs.InodeID) pieces { return o.piecesExcept(dir, o
 // piecesExcept is pieces for a caller that knows in which bytes the overlay differs from its base.
 func (o *overlay) piecesExcept(dir eggs.InodeID, changed ranges) (all pieces) {
 	o.ahead.expire()
-	if o.sharesOrigin(dir) {
-		all = pieces{{Size: o.baseLen, From: *o.origin(), Fresh: o.freshBase}}
+	if o.sharesUnderlying(dir) {
+		all = pieces{{Size: o.baseLen, From: *o.underlying(), Fresh: o.freshBase}}
 	}
 	if m := o.merged; m != nil {
 		all = all.within(ranges{{0, m.theirSize}}).without(m.written).with(m.ownPieces(dir))

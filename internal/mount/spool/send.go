@@ -77,7 +77,7 @@ func (f *File) Checkpoint(ctx context.Context, w Writer) (err error) {
 	}
 	if !f.HasOverlay() { // otherwise share.Plan bounds the parts
 		f.checkpoints++
-	} else if !f.over.sharesOrigin(w.ID()) {
+	} else if !f.over.sharesUnderlying(w.ID()) {
 		f.checkpoints = 0
 	}
 	if inMemory {

@@ -28,7 +28,7 @@ func (f *File) ExpectVersions() { f.series.enabled = true }
 
 // plan decides what a version of an overlay shares.
 func (f *File) plan(w Writer) (*share.PiecePlan, error) {
-	if !f.series.enabled || !f.over.sharesOrigin(w.ID()) {
+	if !f.series.enabled || !f.over.sharesUnderlying(w.ID()) {
 		return share.PlanPieces(w, f.over.pieces(w.ID()), f.size)
 	}
 	modified := f.over.modified()

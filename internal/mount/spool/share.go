@@ -7,39 +7,39 @@ import (
 	"eggsfs/internal/model/share"
 )
 
-// origin returns the field with the version or stream whose bytes the overlay has at their own offsets, if unchanged.
-func (o *overlay) origin() *Base {
+// underlying returns the field with the version or stream whose bytes the overlay has at their own offsets, if unchanged.
+func (o *overlay) underlying() *Base {
 	if m := o.merged; m != nil {
 		return &m.theirs
 	}
 	return &o.base
 }
 
-// Origin returns the content that an overlay builds on, or nil.
-func (f *File) Origin() Base {
+// Underlying returns the content that an overlay builds on, or nil.
+func (f *File) Underlying() Base {
 	if f.over == nil {
 		return nil
 	}
-	return *f.over.origin()
+	return *f.over.underlying()
 }
 
-// sharesOrigin reports whether a file in dir should share spans of the origin.
-func (o *overlay) sharesOrigin(dir eggs.InodeID) bool {
-	p, size := *o.origin(), o.baseLen
+// sharesUnderlying reports whether a file in dir should share spans of the underlying content.
+func (o *overlay) sharesUnderlying(dir eggs.InodeID) bool {
+	p, size := *o.underlying(), o.baseLen
 	if m := o.merged; m != nil {
 		size = min(size, m.theirSize)
 	}
 	return p != nil && !o.fragmented && share.Worthwhile(dir, p.ID(), size)
 }
 
-// Beside returns client.CreateOptions.Beside for a writer in dir that the file will be sent to. It prefers the origin
+// Beside returns client.CreateOptions.Beside for a writer in dir that the file will be sent to. It prefers the underlying content
 // to this mount's uploads, so that all mounts choose the same shard.
 func (f *File) Beside(dir eggs.InodeID) eggs.InodeID {
 	if f.over == nil {
 		return 0
 	}
-	if f.over.sharesOrigin(dir) {
-		return f.Origin().ID()
+	if f.over.sharesUnderlying(dir) {
+		return f.Underlying().ID()
 	}
 	for _, p := range f.over.pieces(dir) {
 		if share.Worthwhile(dir, p.From.ID(), p.Size) {

@@ -22,7 +22,7 @@ func (c Caller) user() actor.Actor { return actor.Actor{UID: c.UID, HasUID: true
 func (fs *FS) as(c Caller) context.Context { return actor.With(forUser(fs.ctx, c.UID), fs.actorOf(c)) }
 
 // noteAuthor records who makes the next version of a published file: who begins it, or truncates it. io is held.
-func (f *file) noteAuthor(by origin, e closing.Event) {
+func (f *file) noteAuthor(by requester, e closing.Event) {
 	if by.PID == 0 && by.UID == 0 && by.h != nil && !by.h.byName { // the kernel writes back a mapping, as root
 		by.PID, by.UID = by.h.opener, by.h.uid
 	}

@@ -33,7 +33,7 @@ func grantsOf(a *client.Attr) acl.Grants {
 }
 
 // addGuest remembers another user than the creator who opens a file that has no version yet.
-func (f *file) addGuest(by origin) {
+func (f *file) addGuest(by requester) {
 	f.io.Lock()
 	defer f.io.Unlock()
 	if f.id != 0 || by.UID == f.creator.uid {

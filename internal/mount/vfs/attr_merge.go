@@ -76,10 +76,10 @@ func (f *file) observe(ctx context.Context) (*client.Attr, error) {
 		f.meta.Lock()
 		base, changes, earlier := f.base, f.baseChanges, f.observed
 		f.meta.Unlock()
-		if !s.unpublished || !s.HasName() || s.origin == 0 || base.ID == 0 {
+		if !s.unpublished || !s.HasName() || s.lastVersion == 0 || base.ID == 0 {
 			return nil, nil
 		}
-		a, err := f.fs.currentVersion(ctx, s.at, s.origin, &base)
+		a, err := f.fs.currentVersion(ctx, s.at, s.lastVersion, &base)
 		if a == nil {
 			return nil, err
 		}
@@ -179,7 +179,13 @@ func (f *file) visibleVersion() (eggs.InodeID, error) {
 	if s := f.info(); s.id == 0 || !s.HasName() {
 		return 0, nil
 	}
-	a, err := f.mode().publishedVersion()
+	var a *client.Attr
+	var err error
+	if f.isChangeable() {
+		a, err = f.locate(f.fs.ctx)
+	} else if a, err = f.fs.lookupVersion(f.fs.ctx, f.info().at, nodeOf(&f.base)); idOf(a) != f.id {
+		return 0, err // another mount's overwrite is not this file's to change
+	}
 	if a == nil {
 		return 0, err
 	}
@@ -213,4 +219,24 @@ func (f *file) setVisibleAttr(s client.SetAttr, thread uint32) error {
 		s.Mode = &mode
 	}
 	return f.setBaseAttr(id, s)
+}
+
+// mergeReplaced merges the attributes of what a write-once file replaces, which may be nil. sameFile: that is known to
+// be a version of the file that was opened. io is held.
+func (f *file) mergeReplaced(a *client.Attr, sameFile bool) {
+	if idOf(a) != f.lastVersion() { // its publisher may have resized the link
+		f.counted = linkSize{}
+	}
+	switch {
+	case a == nil || a.ID.Kind() != eggs.KindFile:
+		f.setBase(client.Attr{})
+	case f.base.ID == 0:
+	case sameFile, areVersions(a, &f.base), f.info().at.inAnchor(), !grantsMore(a, &f.base):
+		f.mergeAttr(a)
+	}
+}
+
+// grantsMore reports whether a file may be accessible to a user to whom another one is not.
+func grantsMore(a, than *client.Attr) bool {
+	return a.UID != than.UID || a.GID != than.GID || a.Mode&^than.Mode != 0 || !sameEntries(a, than)
 }

@@ -18,9 +18,9 @@ func (f *file) beforeWidening(next *client.Attr) (deferred bool, err error) {
 	if f.id == 0 || f.changes.Continues() || !grantsMore(next, &f.base) {
 		return false, nil
 	}
-	if c := f.changeable.Load(); c != nil && !f.changes.Discards() {
+	if f.isChangeable() && !f.changes.Discards() {
 		f.split.end()
-		return false, c.commit(origin{})
+		return false, f.commit(requester{})
 	}
 	id, err := f.visibleVersion()
 	if id != 0 {

@@ -39,13 +39,12 @@ func (fs *FS) checkBound(ctx context.Context, h *Handle) error {
 // isOutdated reports whether the name of a handle's node has other content than the handle reads.
 func (fs *FS) isOutdated(ctx context.Context, h *Handle) (bool, error) {
 	if f := h.file; f != nil {
-		c := f.changeable.Load()
-		if s := f.info(); c == nil || !s.HasName() {
-			return !s.HasName(), nil
+		if named := f.hasName(); !named || !f.isChangeable() {
+			return !named, nil
 		}
 		f.io.Lock()
 		defer f.io.Unlock()
-		return c.isBehind(), nil
+		return f.isBehind(), nil
 	}
 	at, named := fs.names.get(h.node)
 	if !named {

@@ -25,50 +25,49 @@ type lockUse struct {
 // keep their version. Unpublished changes are replayed on that version. relocked: this mount already held a lock on the
 // file. io must not be held.
 func (f *file) catchUp(ctx context.Context, relocked bool) error {
-	c := f.changeable.Load()
-	if c == nil {
+	if !f.isChangeable() {
 		return nil
 	}
-	defer c.settle(pagecache.Lock)
+	defer f.settle(pagecache.Lock)
 	f.io.Lock()
 	defer f.io.Unlock()
 	if err := f.recoverName(); err != nil {
 		return err
 	}
-	s, locked := f.info(), c.isLocked()
-	if !c.isCurrentMode() || f.err != nil || s.ended || !s.HasName() || c.isFrozen(false) {
+	s, locked := f.info(), f.isLocked()
+	if !f.isChangeable() || f.err != nil || s.ended || !s.HasName() || f.isFrozen(false) {
 		return nil
 	}
-	c.wasLocked = c.wasLocked || locked
-	c.overtaken = c.overtaken && (relocked || s.unpublished && c.lockedChange) // local locks publish nothing
-	newest, err := c.newest(ctx)
+	f.locking.wasLocked = f.locking.wasLocked || locked
+	f.locking.overtaken = f.locking.overtaken && (relocked || s.unpublished && f.locking.lockedChange) // local locks publish nothing
+	newest, err := f.newest(ctx)
 	switch {
 	case newest == nil || newest.ID == f.id || newest.ID.Kind() != eggs.KindFile:
 	case !f.mayAdopt(newest): // reads and the publish report it
 	case !s.unpublished:
-		c.follow(newest, relocked)
+		f.follow(newest, relocked)
 	default:
-		if err = c.rebase(newest, c.lockedChange || relocked); isUnmergeable(err) {
+		if err = f.rebase(newest, f.locking.lockedChange || relocked); isUnmergeable(err) {
 			err = nil // the publish reports it, and keeps the bytes
 		}
 	}
 	if locked && !f.state.unpublished() { // the lock orders its writes, which build on this version
 		f.lease.SetStage(leasing.InPlace)
 	}
-	c.lockedChange = c.lockedChange || locked
+	f.locking.lockedChange = f.locking.lockedChange || locked
 	return err
 }
 
 // follow adopts another mount's version in a file without changes. locked: a program has held a lock since before it
 // knew of that version. io is held.
-func (f *changeable) follow(version *client.Attr, locked bool) {
-	f.overtaken = locked && (f.overtaken || !f.sharesLocksWith(version))
+func (f *file) follow(version *client.Attr, locked bool) {
+	f.locking.overtaken = locked && (f.locking.overtaken || !f.sharesLocksWith(version))
 	f.adopt(version)
 }
 
 // sharesLocksWith reports whether this mount's locks held for all mounts that have published since the file's version,
 // up to a newer one. If so, their changes were meant to be merged with this mount's. io is held.
-func (f *changeable) sharesLocksWith(newer *client.Attr) bool {
+func (f *file) sharesLocksWith(newer *client.Attr) bool {
 	switch local := newer.Lineage.LocalLocks; {
 	case f.id == 0 && newer.Size == 0: // the other mount has only created the file
 		return true
@@ -85,4 +84,4 @@ func (f *changeable) sharesLocksWith(newer *client.Attr) bool {
 func (f *file) isLocked() bool { return f.fs.locks.held(f.fs.inodes.openName(f.node)) }
 
 // locksAreLocal reports whether other mounts do not see this mount's locks.
-func (f *changeable) locksAreLocal() bool { return f.fs.locks.areLocal() }
+func (f *file) locksAreLocal() bool { return f.fs.locks.areLocal() }

@@ -24,7 +24,7 @@ func (m *testFS) writeAt(h *Handle, off int, s string) {
 
 func (m *testFS) truncateTo(h *Handle, size uint64) {
 	m.t.Helper()
-	m.ok(m.truncate(origin{h: h}, h.file, h.node, size))
+	m.ok(m.truncate(requester{h: h}, h.file, h.node, size))
 }
 
 func (m *testFS) closeFile(h *Handle) {

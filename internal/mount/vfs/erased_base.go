@@ -32,31 +32,30 @@ func (f *file) leaveErasedBase(err error) bool {
 	if newest == nil {
 		return false
 	}
-	c := f.changeable.Load()
 	switch {
 	case f.err != nil: // the changes are given up, and need a base to be archived
-		return f.changes.Exact() && c.replay(newest) == nil
+		return f.changes.Exact() && f.replay(newest) == nil
 	case f.state.unpublished():
-		return c.rebase(newest, c.reliesOnLock()) == nil
+		return f.rebase(newest, f.reliesOnLock()) == nil
 	}
-	if keeps, err := c.keepsVersion(newest); keeps || err != nil {
+	if keeps, err := f.keepsVersion(newest); keeps || err != nil {
 		return false
 	}
-	c.follow(newest, f.isLocked())
+	f.follow(newest, f.isLocked())
 	return true
 }
 
 // replacementOfBase returns the newest version if an error may be due to the base, and the file may follow another
 // mount's version. Otherwise it returns nil. io is held.
 func (f *file) replacementOfBase(err error) *client.Attr {
-	c := f.changeable.Load()
-	base, isPublished := f.body.Origin().(*lazyReader)
+	base, isPublished := f.body.Underlying().(*lazyReader)
 	hasChanges := f.state.unpublished() || f.err != nil
 	needsNoBase := hasChanges && f.changes.BeganEmpty()
-	if !mayBeErased(err) || c == nil || !isPublished || needsNoBase || !f.hasName() || f.lease.HasRivals() {
+	mayFollow := f.isChangeable() && f.hasName() && !f.lease.HasRivals()
+	if !mayBeErased(err) || !isPublished || needsNoBase || !mayFollow {
 		return nil
 	}
-	newest, _ := c.newest(f.fs.ctx) // the caller reports its own error
+	newest, _ := f.newest(f.fs.ctx) // the caller reports its own error
 	if !isRegular(newest) || newest.ID == base.id || newest.ID == f.id {
 		return nil
 	}

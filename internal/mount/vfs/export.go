@@ -160,7 +160,7 @@ func (x *Export) Publish(node eggs.InodeID) error {
 	if f.err != nil || !f.state.unpublished() {
 		return f.err
 	}
-	return f.mode().commit(origin{})
+	return f.commit(requester{})
 }
 
 // Fsync is Handle.Fsync under rule 4. byServer: a failure changes the write verifier.

@@ -224,7 +224,9 @@ func (t *inodeTable) remove(f *file) bool {
 	if s := f.claim.Now(); f.err != nil || f.state.unpublished() && (s.HasName() || s.IsOrphan()) {
 		t.onDiscard(f.node)
 	}
-	f.mode().onEnd()
+	if f.isChangeable() {
+		f.inode.noteClosed(f)
+	}
 	f.ended = true
 	t.setState(f, clean)
 	t.removeDentry(f) // its claim stays, so that a listing that began earlier shows the file
@@ -235,6 +237,15 @@ func (t *inodeTable) remove(f *file) bool {
 	}
 	t.prune(f.inode)
 	return true
+}
+
+// noteClosed keeps what the node needs after the last handle of its changeable file. mu is held, and the file's io.
+func (n *inode) noteClosed(f *file) {
+	n.pages.Closed(f.id != 0, f.state.unpublished() || f.err != nil)
+	needsRecord := f.id != f.node || n.version != 0 || n.first != 0 || n.pages.Stale()
+	if f.id != 0 && needsRecord {
+		n.version = f.id
+	}
 }
 
 // all lists the open files.

@@ -20,7 +20,7 @@ var errLeaseLost = eggs.E("", eggs.Conflict,
 type access struct {
 	kind     accessKind
 	off, end int64 // both are the new size for accessResize and accessExtend
-	by       origin
+	by       requester
 	pages    pagecache.Range // that the kernel may keep locked until the request is answered
 	// located may be nil. It receives the file's own version if the access looks that up.
 	located *client.Attr
@@ -44,7 +44,7 @@ func (a access) resizes() bool    { return a.kind == accessResize || a.kind == a
 func (a access) writesHead() bool { return a.kind == accessWrite && a.off == 0 }
 
 // writeAccess returns the access of a WRITE request. The kernel may lock its last page.
-func writeAccess(by origin, off int64, n int, appends bool) access {
+func writeAccess(by requester, off int64, n int, appends bool) access {
 	a := access{kind: accessWrite, off: off, end: off + int64(n), by: by}
 	a.pages = pagecache.PagesOf(a.end-1, a.end)
 	if appends {
@@ -68,7 +68,7 @@ func (f *file) authorize(ctx context.Context, a access) error {
 		return nil
 	}
 	for s := f.info(); f.err == nil && s.HasName() && !s.ended; s = f.info() {
-		q, err := f.mode().checkLease(ctx, a)
+		q, err := f.checkLease(ctx, a)
 		if q != nil {
 			q.UID, q.ReadOnly = a.by.UID, a.kind == accessRead && !a.by.h.mayWrite()
 			err = f.acquire(ctx, *q, a)
@@ -81,6 +81,14 @@ func (f *file) authorize(ctx context.Context, a access) error {
 		}
 	}
 	return nil
+}
+
+// checkLease returns the request that an access still needs, or nil. io is held, and may be released meanwhile.
+func (f *file) checkLease(ctx context.Context, a access) (*writelease.Request, error) {
+	if f.isChangeable() {
+		return f.checkRanges(ctx, a)
+	}
+	return f.checkSoleWriter(ctx, a)
 }
 
 // authorizeWrite is authorize for a WRITE request. The writeback of a changeable file's mapping takes no lease, since a
@@ -99,7 +107,7 @@ func (f *file) authorizeWrite(a access, writeback bool) error {
 		a.kind = accessWrite
 	}
 	if f.claim.Now().Naming == claim.Postponed && a.end > f.fs.config.Limits.FileMemory {
-		if err := f.announceNow(); err != nil {
+		if err := f.announce(); err != nil {
 			return err
 		}
 	}
@@ -108,7 +116,7 @@ func (f *file) authorizeWrite(a access, writeback bool) error {
 
 // authorizeRead is authorize for a READ request. All handles share the kernel's pages, so all need the lease while one
 // is open for reading and writing. io must not be held.
-func (f *file) authorizeRead(by origin, off int64, n int) error {
+func (f *file) authorizeRead(by requester, off int64, n int) error {
 	if !f.isChangeable() || !f.pages.Mappable() {
 		return nil
 	}
@@ -155,7 +163,7 @@ func (f *file) accessError(ctx context.Context, a access, err error) error {
 		return nil
 	case !a.changes(): // this mount can no longer write the file, and reads it like any other
 		return nil
-	case f.mode().beforeRename() == nil && !f.hasName(): // its directory is removed
+	case f.followName(f.fs.ctx) == nil && !f.hasName(): // its directory is removed
 		return nil
 	}
 	err = &eggs.Error{Op: "fuse.lease", Inode: at.dir, Name: at.name, Kind: kind, Err: err}
@@ -265,6 +273,7 @@ func (f *file) loseName(how claim.Standing, cause string) {
 
 const (
 	causeSuperseded = "another mount has begun to replace it later"
+	causeMovedAway  = "another client has moved it, and this mount has not found it"
 	causeDisplaced  = "another client has removed it, or has given its name to another file"
 )
 
@@ -286,4 +295,23 @@ func (f *file) verifyName(ctx context.Context, at dentry) bool {
 	_ = f.updateName() // the publish finds out otherwise
 	s := f.info()
 	return s.HasName() && s.at == at && s.visibility != toNobody
+}
+
+// notePublished follows the publish of a version. The lease of a write-once file ends here. So does the stage of a
+// replacement, unless it has rivals. io is held.
+func (f *file) notePublished() {
+	f.lease.Published(f.id, f.info().at.name)
+	if !f.isChangeable() {
+		f.lease.End()
+		return
+	}
+	if !f.lease.Exists() && f.pages.Mappable() && f.fs.writeLeases() != nil { // no lease covers them
+		f.pages.Outdated()
+	}
+	if f.lease.Is(leasing.Replacing) && f.lease.HasRivals() && f.writers.Unclosed() > 0 {
+		if s, err := f.lease.Refresh(f.fs.ctx, false); err != nil || s.Rivals || s.Superseded {
+			return
+		}
+	}
+	f.lease.SetStage(leasing.InPlace)
 }

@@ -57,7 +57,7 @@ func (f *file) answerOpen() error {
 		pause(&f.io)
 	}
 	if isUntouched() && f.pages.Mappable() {
-		_ = f.mode().commit(origin{}) // it logs a failure
+		_ = f.commit(requester{}) // it logs a failure
 	}
 	return eggs.NotExist
 }

@@ -34,15 +34,17 @@ func (h leaseHolder) Recall(l *registration.Lease, q writelease.Request) error {
 		return eggs.Permission
 	case q.Mode == writelease.Open:
 		return f.answerOpen()
+	case !f.isChangeable():
+		return f.yieldUnwritten(l, q)
 	}
-	return f.mode().onRecall(l, q)
+	return f.yieldRange(l, q)
 }
 
 // Announce outlasts the timeout of a soft mount, because open(2) has already promised the name.
 func (h leaseHolder) Announce() {
 	f := h.f
 	f.io.Lock()
-	err := f.announceNow()
+	err := f.announce()
 	f.io.Unlock()
 	for isOutage(err) {
 		if !backoff.Sleep(f.fs.ctx, announcePause) {
@@ -71,8 +73,8 @@ func (f *file) deniesWriting(uid uint32) bool {
 	return uid != 0 && uid != a.UID && a.Mode&0o022 == 0
 }
 
-// onRecall never publishes.
-func (f writeOnce) onRecall(l *registration.Lease, q writelease.Request) error {
+// yieldUnwritten answers a recall of a write-once file, which it never publishes. io is held.
+func (f *file) yieldUnwritten(l *registration.Lease, q writelease.Request) error {
 	switch {
 	case !f.lease.History().Written:
 		l.Restrict(writelease.Whole(writelease.Write), 0)
@@ -85,8 +87,9 @@ func (f writeOnce) onRecall(l *registration.Lease, q writelease.Request) error {
 	return nil
 }
 
-// onRecall publishes only if the other mount needs unpublished bytes.
-func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error {
+// yieldRange answers a recall of a changeable file. It publishes only if the other mount needs unpublished bytes. io is
+// held, and may be released meanwhile.
+func (f *file) yieldRange(l *registration.Lease, q writelease.Request) error {
 	if q.ReadOnly && f.refusesReader(q) {
 		return eggs.Busy
 	}
@@ -131,26 +134,26 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 }
 
 // conflictsWith reports whether another mount's request concerns the unpublished changes. io is held.
-func (f *changeable) conflictsWith(q writelease.Request) bool {
+func (f *file) conflictsWith(q writelease.Request) bool {
 	switch {
 	case f.id == 0 || !f.lease.Is(leasing.InPlace) || f.changes.Full() || q.Mode == writelease.Replace:
 		return true
 	case q.Mode == writelease.Append:
-		return !f.changes.OnlyAppends() || f.linesRead
+		return !f.changes.OnlyAppends() || f.lines.wereRead
 	}
 	return f.changes.Appends() || f.changes.Next(q.Start) < q.End
 }
 
 // publishFor publishes the changes if they conflict with a request. It returns the answer to the recall if they stay
 // unpublished. io is held.
-func (f *changeable) publishFor(q writelease.Request) error {
+func (f *file) publishFor(q writelease.Request) error {
 	if f.err != nil || !f.state.unpublished() || !f.conflictsWith(q) {
 		return nil
 	}
 	defer f.pages.KeepLeased()()
 	err := f.keepStream()
 	if err == nil {
-		err = f.commitAs(versionKind{unasked: true, ofLog: asksForLines(q) && f.hasUnpublishedLines()}, origin{})
+		err = f.commitAs(versionKind{unasked: true, ofLog: asksForLines(q) && f.hasUnpublishedLines()}, requester{})
 	}
 	switch {
 	case err == nil || f.err != nil || !f.hasName(): // a loss is reported to the file's writers

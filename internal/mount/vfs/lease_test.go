@@ -488,7 +488,7 @@ func TestJoinOfPublishedFile(t *testing.T) {
 		f, h := a.inodes.retain(first.node), &Handle{fs: a.FS, flags: toCopy, publishes: true}
 		a.closeFile(first)
 		b.closeFile(b.startCopy("f", "second"))
-		a.ok(f.truncateAndAttach(origin{h: h}, true))
+		a.ok(f.truncateAndAttach(requester{h: h}, true))
 		a.writeAt(h, 0, "third")
 		a.closeFile(h)
 		a.has("f", "third")

@@ -14,7 +14,7 @@ import (
 //
 // That is so for a file that began empty, as a copy does, unless the two are parts of one file: this one was written
 // only where the other has zeros, and the other has none of the content that this one has discarded. io is held.
-func (f *changeable) replacesWhole(theirs *client.Attr) (bool, error) {
+func (f *file) replacesWhole(theirs *client.Attr) (bool, error) {
 	switch emptied := theirs.Lineage.Emptied; {
 	case !f.changes.BeganEmpty():
 		return false, nil
@@ -32,7 +32,7 @@ func (f *changeable) replacesWhole(theirs *client.Attr) (bool, error) {
 // of which no part may be seen.
 
 // hasOverwriter reports whether a handle without O_APPEND is open for writing. io is held.
-func (f *changeable) hasOverwriter() bool {
+func (f *file) hasOverwriter() bool {
 	return f.writers.AnyUnclosed(func(h *Handle) bool { return !h.appends() })
 }
 
@@ -41,29 +41,28 @@ func (f *changeable) hasOverwriter() bool {
 func publishTruncation(f *file, h *Handle) error {
 	f.io.Lock()
 	defer f.io.Unlock()
-	c := f.changeable.Load()
-	if c == nil || !h.appends() || f.id == 0 || !f.state.unpublished() || !f.changes.Shortens() {
+	if !f.isChangeable() || !h.appends() || f.id == 0 || !f.state.unpublished() || !f.changes.Shortens() {
 		return nil
 	}
-	return c.commit(origin{h: h})
+	return f.commit(requester{h: h})
 }
 
 // publishRenamedLog publishes a new file that was renamed, if programs only append to it, and slowly. So it does
 // with one whose name other mounts must find. io is held.
-func (f *changeable) publishRenamedLog() {
+func (f *file) publishRenamedLog() {
 	isLog := f.writers.Unclosed() > 0 && !f.hasOverwriter() && f.changes.OnlyAppends() &&
 		f.body.Size() <= writeback.LogBytes
 	if (isLog || f.claim.Now().Naming == claim.Postponed) && f.err == nil {
-		_ = f.commit(origin{}) // it logs a failure, and the next poll or close tries again
+		_ = f.commit(requester{}) // it logs a failure, and the next poll or close tries again
 	}
 }
 
 // hasLostAllLinks reports whether the overwritten file was linked since its open, and has lost all names. What has its
 // old name is then known to be unrelated, even without a write lease. io is held.
-func (f writeOnce) hasLostAllLinks() bool {
-	if f.origin() == 0 || f.base.Anchor != 0 || f.info().at.inAnchor() {
+func (f *file) hasLostAllLinks() bool {
+	if f.lastVersion() == 0 || f.base.Anchor != 0 || f.info().at.inAnchor() {
 		return false
 	}
-	a, err := f.fs.client.Stat(f.fs.ctx, f.origin())
+	a, err := f.fs.client.Stat(f.fs.ctx, f.lastVersion())
 	return err == nil && a.Anchor != 0 && a.Links == 0
 }

@@ -3,10 +3,13 @@ package vfs
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/mount/claim"
+	"eggsfs/internal/mount/leasing"
 )
 
 var errMovedAway = eggs.E("", eggs.Conflict, "another mount has moved the file, and this one has not found it")
@@ -27,6 +30,7 @@ type place struct {
 	version  *client.Attr // the current one; nil: it was not found
 	moved    bool         // it was not found, and may still have a name
 	occupant eggs.InodeID // the other file that has its last known name, or 0
+	isFree   bool         // it is new, and no file has its name
 }
 
 // versionsOf returns a function that recognizes the versions of the file whose first version is first.
@@ -43,7 +47,7 @@ func (fs *FS) findFile(ctx context.Context, at dentry, known eggs.InodeID, isVer
 	if e.Attr != nil && isVersion(e.Attr) {
 		return place{at: at, version: e.Attr}, nil
 	}
-	missing := place{at: at, occupant: e.Target}
+	missing := place{at: at, occupant: e.Target, isFree: known == 0 && e.Target == 0 && !at.inAnchor()}
 	if err != nil || at.inAnchor() || known == 0 {
 		return missing, err
 	}
@@ -72,29 +76,113 @@ func (p place) current() eggs.InodeID {
 // home returns where the versions of the file are published.
 func (p place) home() dentry { return homeOf(p.version, p.at) }
 
-// locate returns the newest version of a changeable file that has been published. It follows another mount's rename.
-// It returns nil when the file has become an orphan. io is held.
-func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
+// identity returns the id by which a lease names the file, or 0 if it is new. That is the first version of a changeable
+// file, and the version that a write-once file replaces. io is held.
+func (f *file) identity() eggs.InodeID {
+	switch {
+	case f.isChangeable():
+		return cmp.Or(f.first, f.others.joins)
+	case f.lease.Exists(): // which follows other mounts' overwrites
+		return f.lease.State().File
+	}
+	return f.id
+}
+
+// isVersion reports whether the file's lease covers a published version. For a write-once file that includes the
+// versions of this mount, and those that another one publishes after an fsync(2), which move no lease. The origin of a
+// version does not suffice, since a restored copy has that too. io is held.
+func (f *file) isVersion(a *client.Attr) bool {
+	id := f.identity()
+	if nodeOf(a) == id || f.isChangeable() {
+		return nodeOf(a) == id
+	}
+	continuesBase := a.First != 0 && a.First == nodeOf(&f.base)
+	return a.ID == id || continuesBase || f.publishedByThisMount(a.ID)
+}
+
+// locate returns the file's current version in the cluster, or nil. It follows other clients' renames, and makes the
+// file an orphan if they have removed or displaced it. A changeable file has an identity, and a write-once file has a
+// lease. io is held.
+func (f *file) locate(ctx context.Context) (*client.Attr, error) {
 	if f.standing() == claim.Superseded {
 		return nil, nil
 	}
-	p, err := f.fs.findFile(ctx, f.info().at, cmp.Or(f.id, f.identity()), versionsOf(f.identity()))
+	find := f.findLeased
+	if f.isChangeable() {
+		find = f.find
+	}
+	p, err := find(ctx)
+	how, cause := claim.Removed, causeDisplaced
+	if p.moved {
+		how, cause = claim.MovedAway, causeMovedAway
+	}
 	switch {
-	case err != nil:
+	case err != nil || p.isFree || !f.isChangeable() && !f.hasName():
 		return nil, err
 	case p.version != nil:
-		f.link(p.home())
-		f.isLog.Store(isMarkedWithin(p.version, logMarkTime))
-	case p.moved:
-		f.becomeOrphan(claim.MovedAway)
+		f.relink(p.home())
+		f.lines.isLog.Store(isMarkedWithin(p.version, logMarkTime))
+	case f.isChangeable(): // it keeps its lease, since a lookup may find it again
+		f.becomeOrphan(how)
 	default:
-		f.becomeOrphan(claim.Removed)
+		f.loseName(how, cause)
 	}
 	return p.version, nil
 }
 
-// identity returns the first version of the file, or 0 if none is published. io is held.
-func (f *changeable) identity() eggs.InodeID { return cmp.Or(f.first, f.joins) }
+// find searches for the file, and changes nothing. io is held.
+func (f *file) find(ctx context.Context) (place, error) {
+	fs, at, known := f.fs, f.info().at, f.identity()
+	if f.isChangeable() {
+		return fs.findFile(ctx, at, cmp.Or(f.id, known), f.isVersion)
+	}
+	isVersion := func(a *client.Attr) bool { // an anchor has only versions of one file
+		return f.isVersion(a) || at.inAnchor() || a.Anchor != 0 && f.hasVersion(a)
+	}
+	p, err := fs.findFile(ctx, at, known, isVersion)
+	if s := f.lease.State(); p.moved && err == nil && s.Dir == at.dir && s.Name != at.name {
+		var atLeased place // known has never had the file's name if it was published after a rename
+		atLeased, err = fs.findFile(ctx, dentry{s.Dir, s.Name}, known, isVersion)
+		p.moved = atLeased.moved || atLeased.version != nil
+	}
+	if !p.moved || err != nil {
+		return p, err
+	}
+	a, err := fs.client.Stat(ctx, known) // it is the newest version, so the file has ended if that has
+	lostAllLinks := a.Anchor != 0 && a.Links == 0
+	p.moved = err == nil && !a.Transient && !lostAllLinks
+	return p, errkind.IgnoreNotExist(err)
+}
+
+// findLeased is find for a write-once file, whose lease may have moved to another version meanwhile. The file loses its
+// name if it must not replace what it finds. io is held.
+func (f *file) findLeased(ctx context.Context) (place, error) {
+	for {
+		leased := f.identity()
+		p, err := f.find(ctx)
+		covered := p.version != nil && f.isVersion(p.version)
+		if err == nil && (!covered || leased == 0) {
+			_, err = f.lease.Refresh(ctx, false)
+		}
+		switch conflicts := !covered && p.current() != 0 && !f.lease.MayReplace(p.current()); {
+		case err != nil:
+		case f.lease.State().Superseded:
+			f.supersede()
+		case f.identity() != leased:
+			continue
+		case conflicts && f.lease.Is(leasing.Undecided): // it has not begun
+			if err = f.lease.TakeByName(ctx, f.newLease(0, true, true)); err == nil {
+				continue
+			}
+		case conflicts:
+			err = f.giveUp(f.leaseLostError(), false)
+		case p.current().IsDir() && f.body.Size() > 0: // the name can have no version that would keep the content
+			cause := errors.New("a directory has taken the name")
+			err = f.giveUp(f.errorOf("fuse.publish", eggs.IsDir, cause), false)
+		}
+		return p, err
+	}
+}
 
 // becomeOrphan records that another mount has taken the file's name. io is held.
 func (f *file) becomeOrphan(how claim.Standing) {
@@ -104,38 +192,95 @@ func (f *file) becomeOrphan(how claim.Standing) {
 	}
 }
 
-// updateName follows what other mounts have done to the name of a changeable file. io must not be held.
+// updateName follows what other mounts have done to the name of the file. io must not be held.
 func (f *file) updateName() error {
 	f.io.Lock()
 	defer f.io.Unlock()
 	if err := f.recoverName(); err != nil {
 		return err
 	}
-	return f.mode().beforeRename()
+	return f.followName(f.fs.ctx)
+}
+
+// followName is updateName for a caller that holds io, as before this mount renames or removes the file.
+func (f *file) followName(ctx context.Context) error {
+	_, err := f.resolveIndeterminate()
+	switch s := f.info(); {
+	case err != nil || !s.HasName() || s.ended:
+	case !f.isChangeable():
+		err = f.followOverwritten(ctx)
+	case s.id != 0:
+		_, err = f.locate(ctx)
+	case f.lease.Exists() && s.unpublished:
+		err = f.checkNewName(ctx)
+	}
+	return err
+}
+
+// followOverwritten is followName for a write-once file. io is held.
+func (f *file) followOverwritten(ctx context.Context) error {
+	if f.err != nil {
+		return nil
+	}
+	if !f.lease.Exists() {
+		return f.followSynced(ctx)
+	}
+	if err := f.endReservationIfTaken(ctx); err != nil || f.isExclusive() {
+		return err
+	}
+	a, err := f.locate(ctx)
+	if f.err != nil { // its writers get that
+		return nil
+	}
+	if a != nil { // another mount may have published the same new file
+		f.claim.FoundTaken()
+	}
+	return err
+}
+
+// onLookup updates the file after a lookup has found one of its versions under a name. It reports whether the kernel
+// must get the open file's node and attributes instead of that version's. io must not be held.
+func (f *file) onLookup(ctx context.Context, at dentry, version *client.Attr) (useOpenFile bool, err error) {
+	if !f.isChangeable() {
+		return f.info().unpublished, nil
+	}
+	if err := f.seenAt(ctx, at); err != nil {
+		return false, err
+	}
+	if err := f.update(ctx); err != nil || f.yieldName(version) {
+		return false, err
+	}
+	s := f.info()
+	showsOtherVersion := s.id != version.ID && !s.ended
+	return s.unpublished || showsOtherVersion, nil
 }
 
 // seenAt follows another mount's rename to a name under which a lookup has found the file, in any directory.
-func (f *changeable) seenAt(ctx context.Context, at dentry) error {
+func (f *file) seenAt(ctx context.Context, at dentry) error {
 	if s := f.info(); s.HasName() && s.at == at {
 		return nil
 	}
 	f.io.Lock()
 	defer f.io.Unlock()
-	if !f.isCurrentMode() {
+	if !f.isChangeable() {
 		return nil
 	}
 	a, err := f.fs.lookupVersion(ctx, at, f.first) // that lookup may be older than a rename on this mount
 	if a != nil {
-		f.link(homeOf(a, at))
+		f.relink(homeOf(a, at))
 	}
 	return err
 }
 
-// link gives the file the name that it has in the cluster. io is held.
-func (f *changeable) link(at dentry) {
-	if s := f.info(); !s.ended && s.Standing != claim.Superseded && (!s.HasName() || s.at != at) {
-		f.fs.sawLinks.CompareAndSwap(false, at.inAnchor())
-		f.fs.inodes.relink(f.file, at)
+// relink gives the file the name that it has in the cluster. io is held.
+func (f *file) relink(at dentry) {
+	s := f.info()
+	if s.ended || s.Standing == claim.Superseded || s.HasName() && s.at == at {
+		return
+	}
+	f.fs.sawLinks.CompareAndSwap(false, at.inAnchor())
+	f.fs.inodes.relink(f, at)
+	if f.isChangeable() || at.inAnchor() { // otherwise the node stands for one version, which may have no name
 		f.fs.names.put(f.node, at)
 	}
 }

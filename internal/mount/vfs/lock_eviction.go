@@ -126,7 +126,7 @@ func (f *file) abandonChanges(cause error) {
 	if f.err == nil && f.state.unpublished() {
 		_ = f.giveUp(cause, f.id != 0)
 	}
-	if c := f.changeable.Load(); c != nil && f.err != nil && f.writers.Handles() == 0 && f.id != 0 {
-		c.revert() // for its readers
+	if f.isChangeable() && f.err != nil && f.writers.Handles() == 0 && f.id != 0 {
+		f.revert() // for its readers
 	}
 }

@@ -215,7 +215,7 @@ func (f *file) adoptNewest(ctx context.Context, w *lockWait) error {
 		f.charge.Release()
 	}
 	if adopts {
-		writeOnce{f}.adopt(at, *newest)
+		f.adoptFinished(at, *newest)
 	}
 	f.io.Unlock()
 	switch {
@@ -235,8 +235,8 @@ func (f *file) findAdoptable(ctx context.Context, name *openName) (dentry, *clie
 	if gone || f.err != nil || f.info().ended || hasChanges {
 		return at, nil, nil
 	}
-	e, at, err := writeOnce{f}.findNewest(ctx, at)
-	isOther := err == nil && e.Attr != nil && e.Target != f.origin() && e.Target.Kind() == eggs.KindFile
+	e, at, err := f.findNewest(ctx, at)
+	isOther := err == nil && e.Attr != nil && e.Target != f.lastVersion() && e.Target.Kind() == eggs.KindFile
 	if !isOther || !f.mayAdopt(e.Attr) {
 		return at, nil, err
 	}
@@ -246,8 +246,8 @@ func (f *file) findAdoptable(ctx context.Context, name *openName) (dentry, *clie
 	return at, e.Attr, nil
 }
 
-// adopt makes a finished file the content, as if that had been opened. io is held.
-func (f writeOnce) adopt(at dentry, a client.Attr) {
+// adoptFinished makes a finished file the content, as if that had been opened. io is held.
+func (f *file) adoptFinished(at dentry, a client.Attr) {
 	f.lease.End()
 	f.dropWriter()
 	f.pages.Outdated() // for readers of the file that the node was
@@ -259,18 +259,18 @@ func (f writeOnce) adopt(at dentry, a client.Attr) {
 	}
 	t, at := f.fs.inodes, homeOf(&a, at)
 	f.fs.sawLinks.CompareAndSwap(false, at.inAnchor())
-	t.relink(f.file, at)
+	t.relink(f, at)
 	f.fs.updateName(&a, at)
 	t.mu.Lock()
 	if f.isChangeable() {
-		f.changeable.Store(nil)
+		f.setChangeable(false)
 		t.unassign(f.inode)
 		f.first, f.inode.first = 0, 0
 	}
 	f.id = a.ID
-	f.publishedBySync.Store(false)
+	f.rules.synced.Store(false)
 	f.claim.On(claim.Join)
-	t.setState(f.file, next)
+	t.setState(f, next)
 	t.mu.Unlock()
 	f.adoptAttr(&a)
 }

@@ -94,23 +94,22 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 		dirs = append(dirs, at.dir)
 		tenure := s.fs.client.LeaseTenure(ctx, at.dir) // before the names are read
 		unchecked := s.files(func(f *file) bool {
-			c := f.changeable.Load()
-			return c != nil && (tenure == 0 || c.checkedIn.Load() != tenure || !f.pages.Valid()) &&
-				f.at.dir == at.dir && f.inode.name != s.locked
+			isBeside := f.at.dir == at.dir && f.inode.name != s.locked
+			return isBeside && f.isChangeable() && (tenure == 0 || f.locking.checkedIn.Load() != tenure || !f.pages.Valid())
 		})
 		targetOf, err := targetsIn(ctx, s.fs, at.dir, len(unchecked))
 		if err != nil {
 			return nil, err
 		}
 		for _, f := range unchecked {
-			i, c := f.info(), f.changeable.Load()
+			i := f.info()
 			switch target, err := targetOf(i.at); {
 			case err != nil:
 				return nil, err
 			case i.HasName() && target != i.id || f.failure() != nil || !f.pages.Valid():
 				list = append(list, f)
-			case c != nil && i.HasName():
-				c.checkedIn.Store(tenure)
+			case i.HasName():
+				f.locking.checkedIn.Store(tenure)
 			}
 		}
 	}
@@ -119,8 +118,8 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 
 // uncheck makes the next lock look at all files of the scope again, since some may have failed.
 func (s lockScope) uncheck() {
-	for _, c := range changeableOf(s.files((*file).isChangeable)) {
-		c.checkedIn.Store(0)
+	for _, f := range s.files((*file).isChangeable) {
+		f.locking.checkedIn.Store(0)
 	}
 }
 

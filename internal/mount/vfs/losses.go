@@ -42,18 +42,13 @@ func (f *file) tellFate(fate backlog.Fate, version eggs.Time) {
 	}
 	f.fs.tellLoss(Loss{
 		Users: f.changedBy.Users(), Call: "write", Err: cmp.Or(f.publishErr(), cause),
-		File: f.node, Dir: s.at.dir, Name: s.at.name, Fate: fate, Version: version, Revises: f.toldSaving,
+		File: f.node, Dir: s.at.dir, Name: s.at.name, Fate: fate, Version: version, Revises: f.loss.toldSaving,
 	})
-	f.toldSaving = fate == backlog.Saving
+	f.loss.toldSaving = fate == backlog.Saving
 }
 
 // publishErr returns the error that has kept the content from being published, or nil. io is held.
-func (f *file) publishErr() error {
-	if c := f.changeable.Load(); c != nil {
-		return cmp.Or(f.err, c.commitErr)
-	}
-	return f.err
-}
+func (f *file) publishErr() error { return cmp.Or(f.err, f.commits.err) }
 
 // tellPagesLost tells the opener that the kernel's writeback of a mapping has failed.
 func (h *Handle) tellPagesLost(err error) {

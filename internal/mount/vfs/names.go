@@ -63,7 +63,7 @@ func (t *inodeTable) supersede(f *file) {
 		case x.lease.Exists() && !f.isChangeable() && !slices.Contains(x.own.sent, f.id): // it is no sibling
 		case x.state.unpublished():
 			x.claim.FoundTaken()
-		case x.isChangeable(), x.publishedBySync.Load(), isRenamed, f.base.ID != 0 && x.hasVersion(&f.base):
+		case x.isChangeable(), x.rules.synced.Load(), isRenamed, f.base.ID != 0 && x.hasVersion(&f.base):
 			// Its next change finds out what has the name.
 		default:
 			t.unlink(x, claim.Unlinked)
@@ -110,7 +110,7 @@ func (fs *FS) visible(at dentry, pid uint32) (f *file, replaces bool) {
 // changeable file that was renamed over another one, which another mount may remove. inodeTable.mu is held.
 func (f *file) isListed() bool {
 	isNew := f.state.unpublished() && !f.claim.Now().Taken
-	return f.standing() == claim.Named && (isNew || f.mode().visibility() == toAll)
+	return f.standing() == claim.Named && (isNew || f.visibility() == toAll)
 }
 
 // newIn lists the unpublished files with new names in a directory.

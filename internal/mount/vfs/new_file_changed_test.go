@@ -98,7 +98,7 @@ func TestFirstWriteClearsSetID(t *testing.T) {
 		h := a.open("f", unix.O_RDWR)
 		_, err := a.other.SetAttr(a.ctx, a.storedAttr("f").ID, client.SetAttr{Mode: new(uint32(0o4750))})
 		a.ok(err)
-		a.ok(h.file.write(origin{Caller{ClearSetID: true}, h}, []byte("data"), 0, false, false))
+		a.ok(h.file.write(requester{Caller{ClearSetID: true}, h}, []byte("data"), 0, false, false))
 		a.closeFile(h)
 		if got := a.storedAttr("f").Mode; got != 0o750 {
 			t.Errorf("mode %o, want 750", got)

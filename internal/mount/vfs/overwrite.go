@@ -16,7 +16,7 @@ import (
 var errRetry = eggs.E("fuse.open", eggs.Stale, "the writer of a finished file needs a node of its own")
 
 // retryPrivately makes the kernel look a name up again, and find a private node: o.Draft, or else a twin.
-func (fs *FS) retryPrivately(by origin, at dentry, o nodes.Open) error {
+func (fs *FS) retryPrivately(by requester, at dentry, o nodes.Open) error {
 	o.Node, o.Home, o.Via, o.Writes = by.h.node, at.key(), fs.viaOf(at).key(), true
 	fs.nodes.RefuseOpen(by.PID, o)
 	return errRetry
@@ -91,7 +91,7 @@ func (f *file) isUnclosed() bool {
 
 // replace answers the first OPEN with O_TRUNC of a finished file. a is the file that has the name, or had it last. The
 // draft has no lease and is no open file yet, so it is there for the second OPEN whatever others do to the name.
-func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
+func (fs *FS) replace(by requester, at dentry, a *client.Attr, named bool) error {
 	t := fs.inodes
 	if t.standIn(fs.nodes.Peek(by.PID, at.key()).Draft).draft != nil { // of another caller without a pid
 		return errRetry
@@ -126,7 +126,7 @@ func (fs *FS) newReplacement(c Caller, at dentry, old *client.Attr, intent claim
 }
 
 // openDraft answers the second OPEN. It reports false if another caller without a pid was faster.
-func (f *file) openDraft(by origin) (ok bool, err error) {
+func (f *file) openDraft(by requester) (ok bool, err error) {
 	f.io.Lock()
 	s := f.fs.inodes.standIn(f.node)
 	if s.draft != f || !s.expiry.Stop() {
@@ -134,7 +134,7 @@ func (f *file) openDraft(by origin) (ok bool, err error) {
 		return false, nil
 	}
 	f.touch()
-	err = f.start(f.fs.ctx, origin{Caller: by.Caller})
+	err = f.start(f.fs.ctx, requester{Caller: by.Caller})
 	f.io.Unlock()
 	if err == nil {
 		f.attach(by.h)
@@ -161,7 +161,7 @@ func (f *file) dropDraft() {
 // reopen opens a finished file for writing under the node of the request. One with content can be truncated to nothing,
 // which begins its next version. Its node is a twin, unless the caller made no lookup or cannot be told from others. An
 // empty file keeps its node: no reader can see bytes change, and lock files need their inode. named: it has the name.
-func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
+func (fs *FS) reopen(by requester, at dentry, a *client.Attr, named bool) error {
 	h, node, t := by.h, by.h.node, fs.inodes
 	t.mu.Lock()
 	f := t.fileLocked(node)
@@ -235,11 +235,11 @@ func (fs *FS) truncateByName(ctx context.Context, node, id eggs.InodeID, c Calle
 	}
 	f.io.Lock()
 	defer f.io.Unlock()
-	if err := f.start(ctx, origin{Caller: c}); err != nil {
+	if err := f.start(ctx, requester{Caller: c}); err != nil {
 		return err
 	}
 	defer f.dropHandle()
-	if err = f.mode().commit(origin{}); err == nil && fs.config.FileTimeout > 0 {
+	if err = f.commit(requester{}); err == nil && fs.config.FileTimeout > 0 {
 		// As in dropStaleName, but not awaited: the caller has the kernel's lock of the file, and an unlink(2) may hold
 		// that of the directory while it waits for it.
 		go fs.kernel.InvalidateName(at.dir, at.name)

@@ -20,7 +20,7 @@ func (f *file) settle(r pagecache.Request) {
 }
 
 // dropLeasedPages follows the loss of a right to some bytes. io is held, and is released meanwhile.
-func (f *changeable) dropLeasedPages(bytes pagecache.Range) {
+func (f *file) dropLeasedPages(bytes pagecache.Range) {
 	if f.pages.Mappable() {
 		f.io.Unlock()
 		defer f.io.Lock()
@@ -29,7 +29,7 @@ func (f *changeable) dropLeasedPages(bytes pagecache.Range) {
 }
 
 // contentMoved follows a change of the content by another mount's version. io is held.
-func (f *changeable) contentMoved(oldSize int64) {
+func (f *file) contentMoved(oldSize int64) {
 	f.pages.ContentChanged(oldSize, f.body.Size())
 	f.lease.CaughtUp(true)
 }
@@ -56,7 +56,7 @@ func (fs *FS) mayHaveDirtyPages(node eggs.InodeID) bool {
 
 // leaseForReading follows an open for reading and writing. The pages that were cached without a lease stay only if no
 // other mount writes the file.
-func (f *file) leaseForReading(ctx context.Context, by origin) error {
+func (f *file) leaseForReading(ctx context.Context, by requester) error {
 	f.io.Lock()
 	defer f.io.Unlock()
 	if err := f.authorize(ctx, access{kind: accessOpen, by: by}); err != nil {
@@ -80,11 +80,11 @@ func (h *Handle) GetAttr(ctx context.Context) (Attr, error) {
 	}
 	drops := f.pages.Drops()
 	f.io.Lock()
-	err := f.authorize(ctx, access{kind: accessRead, off: writelease.End - 1, end: writelease.End, by: origin{h: h}})
+	err := f.authorize(ctx, access{kind: accessRead, off: writelease.End - 1, end: writelease.End, by: requester{h: h}})
 	grown := err == nil && f.pages.TakeGrowth()
 	f.io.Unlock()
 	if err == nil {
-		err = f.mode().refresh(ctx) // for the versions of mounts that take no lease
+		err = f.refresh(ctx) // for the versions of mounts that take no lease
 	}
 	if err != nil {
 		return Attr{}, err

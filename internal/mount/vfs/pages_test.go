@@ -57,7 +57,7 @@ func TestLockDropsStalePagesOfOtherFiles(t *testing.T) {
 		a.put("data", "old")
 		lock, data := b.open("lock", unix.O_RDONLY), b.open("data", unix.O_RDWR)
 		a.put("data", "new")
-		b.ok(data.file.mode().refresh(b.ctx))
+		b.ok(data.file.refresh(b.ctx))
 		for _, state := range []string{"adopted", "already checked"} {
 			b.tryLock(lock, flock(1, true), nil)
 			if !data.inode.pages.Valid() {

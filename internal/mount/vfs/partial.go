@@ -16,8 +16,8 @@ type partialChanges struct {
 }
 
 // trackComplete follows the beginning of a change. isFirst: it is the first since the last publish. io is held.
-func (f *changeable) trackComplete(e closing.Event, isFirst bool) {
-	p := &f.partial
+func (f *file) trackComplete(e closing.Event, isFirst bool) {
+	p := &f.commits.partial
 	beginsChanges := isFirst && !p.lastUnasked
 	startsOver := e == closing.Truncate && !p.Refused // after a refusal, the program only cleans up or tries again
 	if !beginsChanges && !startsOver {

@@ -106,12 +106,11 @@ func TestPollSkipsFileThatBecameWriteOnce(t *testing.T) {
 		h := m.open("log", toAppend)
 		defer h.Release()
 		m.append(h, "half")
-		listed := h.file.changeable.Load()
 		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "log", dir.ID, "log", 0))
 		if h.file.isChangeable() {
 			m.t.Fatal("the file is still changeable after the rename")
 		}
-		listed.writeBack()
+		h.file.writeBack()
 		if _, err := m.other.Lookup(m.ctx, dir.ID, "log"); eggs.KindOf(err) != eggs.NotExist {
 			m.t.Errorf("before the close, another mount's lookup returns %v; want NotExist", err)
 		}

@@ -11,10 +11,10 @@ import (
 // mayPresume reports whether the file is new, and its lease excludes all other mounts that take leases. A delegate's
 // lookups are cached, and its links may be deferred, so it does not presume. Nor does a stream, whose upload may be
 // large. io is held.
-func (f *changeable) mayPresume() bool {
+func (f *file) mayPresume() bool {
 	s := f.lease.Position(f.id)
 	isAlone := s.Rights.IsAll() && s.Trusted && !s.Unleased && s.File == f.node && s.Dir == f.info().at.dir
-	if !isAlone || s.Delegated || s.Behind || len(f.indeterminate) > 0 || f.body.Streaming() || !f.hasName() {
+	if !isAlone || s.Delegated || s.Behind || len(f.commits.indeterminate) > 0 || f.body.Streaming() || !f.hasName() {
 		return false
 	}
 	isAnnounced := f.claim.Now().Naming == claim.Announced && f.base.ID == f.id
@@ -23,7 +23,7 @@ func (f *changeable) mayPresume() bool {
 }
 
 // presumedNewest replaces newest if mayPresume allows that. io is held.
-func (f *changeable) presumedNewest() *client.Attr {
+func (f *file) presumedNewest() *client.Attr {
 	if f.identity() == 0 {
 		return nil
 	}
@@ -33,13 +33,12 @@ func (f *changeable) presumedNewest() *client.Attr {
 // presumedWrongly reports whether a link has failed because the file is no longer where the publish has presumed. The
 // shard has many errors for that: a directory may have the name, or the file's old directory may be gone. io is held.
 func (f *file) presumedWrongly(next *client.Succession, failure error) bool {
-	c := f.changeable.Load()
 	refused := failure != nil && !isOutage(failure) && !f.lostRace(failure) // sendVersion repeats a lost race anyway
-	if c == nil || !c.presumed || !refused || next.Replaces == 0 {
+	if !f.commits.presumed || !refused || next.Replaces == 0 {
 		return false
 	}
 	was := f.info().at
-	newest, err := c.newest(f.fs.ctx)
+	newest, err := f.newest(f.fs.ctx)
 	if err != nil || newest != nil && f.info().at == was {
 		return false
 	}

@@ -50,13 +50,24 @@ func (f *file) update(ctx context.Context) error {
 	if f.fs.inodes.hasPlaceholder(f.node) {
 		return f.updatePlaceholder(ctx)
 	}
-	err := f.mode().refresh(ctx)
+	err := f.refresh(ctx)
 	f.settle(pagecache.Stat)
 	return err
 }
 
-// advanceUnmapped is advance, unless a program has mapped the file for writing.
-func (f *changeable) advanceUnmapped(ctx context.Context, replay bool) error {
+// refresh adopts the newest version of a changeable file. It leaves a file with changes alone. io must not be held.
+func (f *file) refresh(ctx context.Context) error { return f.advanceUnmapped(ctx, false) }
+
+// catchUpToOpen makes a changeable file show what other mounts have published, even beside unpublished changes. It
+// gives open(2) its close-to-open consistency. The caller drops the stale pages.
+func (f *file) catchUpToOpen(ctx context.Context) error { return f.advanceUnmapped(ctx, true) }
+
+// advanceUnmapped is advance, unless a program has mapped the file for writing: its pages are parts of the version that
+// it began with.
+func (f *file) advanceUnmapped(ctx context.Context, replay bool) error {
+	if !f.isChangeable() {
+		return nil
+	}
 	mappers, err := f.advance(ctx, false, replay)
 	// Without io: a mapper may be waiting for it.
 	if len(mappers) > 0 && !f.fs.procs.Mapped(mappers, f.ino()) {
@@ -65,37 +76,28 @@ func (f *changeable) advanceUnmapped(ctx context.Context, replay bool) error {
 	return err
 }
 
-// catchUpToOpen makes a changeable file show what other mounts have published, even beside unpublished changes. It
-// gives open(2) its close-to-open consistency. The caller drops the stale pages.
-func (f *file) catchUpToOpen(ctx context.Context) error {
-	if c := f.changeable.Load(); c != nil {
-		return c.advanceUnmapped(ctx, true)
-	}
-	return nil
-}
-
 // mayReplayEarly reports whether the unpublished changes will be merged with any other version, so that this can be
 // done before their publish. A file that began empty may turn out to replace it. A lock has its own rules, except for
 // appends. io is held.
-func (f *changeable) mayReplayEarly() bool {
+func (f *file) mayReplayEarly() bool {
 	merges := f.changes.OnlyAppends() || !f.changes.BeganEmpty() || f.lease.Is(leasing.InPlace) && f.mergesExactly()
 	exceptsLock := f.changes.OnlyAppends() || !f.reliesOnLock()
-	return merges && exceptsLock && f.changes.Exact() && len(f.indeterminate) == 0
+	return merges && exceptsLock && f.changes.Exact() && len(f.commits.indeterminate) == 0
 }
 
 // reliesOnLock reports whether the file is locked, or was while it had its unpublished changes. io is held.
-func (f *changeable) reliesOnLock() bool { return f.lockedChange || f.isLocked() }
+func (f *file) reliesOnLock() bool { return f.locking.lockedChange || f.isLocked() }
 
 // advance adopts a newer version. With replay it also moves unpublished changes there. Unless the file is known to be
 // unmapped, it returns instead who may have mapped it.
-func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mappers []uint32, err error) {
+func (f *file) advance(ctx context.Context, unmapped, replay bool) (mappers []uint32, err error) {
 	if replay || !f.info().unpublished {
 		f.io.Lock()
 	} else if !f.io.TryLock() { // stat(2) and lookups do not wait for an upload
 		return nil, nil
 	}
 	defer f.io.Unlock()
-	if !f.isCurrentMode() {
+	if !f.isChangeable() {
 		return nil, nil
 	}
 	if !f.state.unpublished() {
@@ -113,7 +115,7 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 	}
 	a, err := f.locate(ctx)
 	if a == nil || a.ID == s.id {
-		f.declined = 0
+		f.others.declined = 0
 		return nil, err
 	}
 	if keeps, err := f.keepsVersion(a); keeps || err != nil {
@@ -137,7 +139,7 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 }
 
 // adopt makes a published version the content. io is held.
-func (f *changeable) adopt(version *client.Attr) {
+func (f *file) adopt(version *client.Attr) {
 	if f.id == 0 {
 		f.setFirst(nodeOf(version))
 		f.fs.names.put(f.node, f.info().at)
@@ -152,10 +154,10 @@ func (f *changeable) adopt(version *client.Attr) {
 }
 
 // setVersion records the published version that the content builds on. io is held.
-func (f *changeable) setVersion(version *client.Attr) {
+func (f *file) setVersion(version *client.Attr) {
 	f.setLineage(version.Lineage)
-	f.declined, f.counted = 0, linkSize{} // the version's publisher may have resized the link
-	if version.Anchor != 0 && f.id == 0 { // a new file joins another mount's, which is linked by now
+	f.others.declined, f.counted = 0, linkSize{} // the version's publisher may have resized the link
+	if version.Anchor != 0 && f.id == 0 {        // a new file joins another mount's, which is linked by now
 		f.moveHome(homeOf(version, dentry{}))
 	}
 	t := f.fs.inodes

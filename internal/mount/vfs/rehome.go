@@ -44,12 +44,14 @@ func (t *inodeTable) openVersions(at dentry, a *client.Attr) *openName {
 	return n
 }
 
-// origin returns the published version that the file is, or that it was opened to overwrite. io or inodeTable.mu is
-// held.
-func (b *binding) origin() eggs.InodeID { return cmp.Or(b.id, b.replaced) }
+// lastVersion returns the published version that the file is, or that it was opened to overwrite. io or inodeTable.mu
+// is held.
+func (b *binding) lastVersion() eggs.InodeID { return cmp.Or(b.id, b.replaced) }
 
 // overwritesVersion reports whether the file is write-once, and its next publish replaces that version. io is held.
-func (f *file) overwritesVersion(id eggs.InodeID) bool { return !f.isChangeable() && f.origin() == id }
+func (f *file) overwritesVersion(id eggs.InodeID) bool {
+	return !f.isChangeable() && f.lastVersion() == id
+}
 
 // moveHome gives an open file its home as its name, even if it has lost its name. io is held.
 func (f *file) moveHome(home dentry) {
@@ -126,13 +128,13 @@ func (t *inodeTable) mergeName(n *openName) {
 // before, and its changes and locks then belong to the other names. io is held.
 func (f *file) recoverName() error {
 	s := f.info()
-	if s.Standing != claim.Unlinked || s.ended || s.at.inAnchor() || f.origin() == 0 {
+	if s.Standing != claim.Unlinked || s.ended || s.at.inAnchor() || f.lastVersion() == 0 {
 		return nil
 	}
 	var home dentry
 	var err error
 	if !f.isChangeable() {
-		home, err = f.fs.findHome(f.fs.ctx, f.origin())
+		home, err = f.fs.findHome(f.fs.ctx, f.lastVersion())
 	} else {
 		var a *client.Attr
 		a, err = f.fs.findLinked(f.fs.ctx, s.at, f.id, versionsOf(f.first))
@@ -149,7 +151,7 @@ func (f *file) recoverName() error {
 // mayJoin reports whether a new changeable file may become a version of the file that another mount has given its name.
 // One with hard links may be unrelated, and has other names under which it must not lose a byte. So it is only appended
 // to, and only if its own policy allows that. io is held.
-func (f *changeable) mayJoin(ctx context.Context, theirs *client.Attr) (bool, error) {
+func (f *file) mayJoin(ctx context.Context, theirs *client.Attr) (bool, error) {
 	if theirs.Anchor == 0 {
 		return true, nil
 	}
@@ -161,15 +163,15 @@ func (f *changeable) mayJoin(ctx context.Context, theirs *client.Attr) (bool, er
 
 // findNewest returns the newest version of a write-once file that is open by a name, and where that is. The entry is
 // empty if the name is a link of an unrelated file, which an overwrite must not change. io is held.
-func (f writeOnce) findNewest(ctx context.Context, at dentry) (client.Entry, dentry, error) {
+func (f *file) findNewest(ctx context.Context, at dentry) (client.Entry, dentry, error) {
 	if own := f.info().at; own.inAnchor() {
 		return f.fs.lookup(ctx, own)
 	}
 	e, home, err := f.fs.lookup(ctx, at)
-	if err != nil || f.origin() == 0 || e.Target == f.origin() {
+	if err != nil || f.lastVersion() == 0 || e.Target == f.lastVersion() {
 		return e, home, err
 	}
-	switch own, err := f.fs.findHome(ctx, f.origin()); {
+	switch own, err := f.fs.findHome(ctx, f.lastVersion()); {
 	case err != nil:
 		return client.Entry{}, at, err
 	case own.inAnchor(): // it was linked, and another file may have got its name

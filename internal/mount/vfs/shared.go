@@ -15,7 +15,7 @@ import (
 
 // openChangeable opens a file of a directory whose files may change. All its handles on this mount share one file,
 // whether they write or not, as they share the kernel's pages.
-func (fs *FS) openChangeable(ctx context.Context, at dentry, by origin) error {
+func (fs *FS) openChangeable(ctx context.Context, at dentry, by requester) error {
 	h, truncates := by.h, by.h.truncates()
 	if node := fs.nodes.Of(h.node); !by.lastTry && (by.Backed || nodes.IsTwin(node) && node != h.node) {
 		return eggs.Stale // it was write-once, and its programs share a twin
@@ -86,8 +86,8 @@ func (fs *FS) share(ctx context.Context, h *Handle, at dentry, c Caller) (*file,
 func (f *file) checkName(h *Handle, at dentry, lastTry bool) (behind bool, err error) {
 	f.io.Lock()
 	defer f.io.Unlock()
-	t, s, c := f.fs.inodes, f.info(), f.changeable.Load()
-	behind = c != nil && c.isBehind()
+	t, s := f.fs.inodes, f.info()
+	behind = f.isChangeable() && f.isBehind()
 	stale := behind || f.first != 0 && t.nodes.Of(f.first) != f.node
 	if h.publishes {
 		stale = stale || s.Standing == claim.MovedAway || s.at.dir != at.dir ||
@@ -104,7 +104,7 @@ func (f *file) checkName(h *Handle, at dentry, lastTry bool) (behind bool, err e
 func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32) *file {
 	first := fs.inodes.firstOf(h.node)
 	f := fs.newFile(h.node, binding{at: at, state: clean, first: first, id: version.ID}, claim.State{Taken: true})
-	f.changeable.Store(&changeable{file: f})
+	f.rules.changeable.Store(true)
 	f.user, f.changedBy.UID = h.uid, h.uid
 	if h.publishes {
 		f.writers.SetOpener(pid)
@@ -145,7 +145,7 @@ func (f *file) mayOpen(ctx context.Context, h *Handle, truncates bool) error {
 }
 
 // empty truncates a file to nothing. One that is empty gets another time only.
-func (f *file) empty(ctx context.Context, by origin) error {
+func (f *file) empty(ctx context.Context, by requester) error {
 	f.io.Lock()
 	err := f.authorize(ctx, access{kind: accessResize, by: by})
 	nothing := f.body.Size() == 0 && !f.state.unpublished()
@@ -171,7 +171,7 @@ func (f *file) empty(ctx context.Context, by origin) error {
 
 // resize changes the size of a file that the caller has not opened. It publishes that at once, since there is no close
 // to wait for, unless another handle's will.
-func (fs *FS) resize(ctx context.Context, node eggs.InodeID, at dentry, size int64, by origin) error {
+func (fs *FS) resize(ctx context.Context, node eggs.InodeID, at dentry, size int64, by requester) error {
 	h := &Handle{node: node, flags: unix.O_WRONLY, publishes: true, byName: true}
 	by.h = h
 	f, err := fs.share(ctx, h, at, by.Caller)
@@ -197,5 +197,5 @@ func (fs *FS) resize(ctx context.Context, node eggs.InodeID, at dentry, size int
 	if f.writers.Unclosed() > 0 || !f.state.unpublished() {
 		return nil
 	}
-	return f.mode().commit(by)
+	return f.commit(by)
 }

@@ -146,11 +146,11 @@ func (f *file) save(wasOpen bool) {
 	s := f.info()
 	switch {
 	case f.err != nil:
-		if s.unpublished && s.HasName() && f.writers.Unclosed() > 0 || wasOpen && !s.unpublished && !f.reported {
+		if s.unpublished && s.HasName() && f.writers.Unclosed() > 0 || wasOpen && !s.unpublished && !f.loss.reported {
 			f.reportLoss("save", f.err)
 		}
 	case s.unpublished && (f.isChangeable() || f.state == acknowledged):
-		if err := f.mode().commit(origin{}); err != nil && !f.reported {
+		if err := f.commit(requester{}); err != nil && !f.loss.reported {
 			f.reportLoss("publish", err)
 		} else if !f.state.unpublished() {
 			f.fs.log.Info("published an open file", "path", f.path())

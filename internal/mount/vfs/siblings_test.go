@@ -146,7 +146,7 @@ func TestLeaseOnSiblingsVersion(t *testing.T) {
 		a.closeFile(first)
 		a.ok(last.file.updateName())
 		last.file.io.Lock()
-		err := writeOnce{last.file}.renewLease(a.ctx)
+		err := last.file.holdLease(a.ctx)
 		last.file.io.Unlock()
 		a.ok(err)
 		rival := b.openToOverwrite(3, at)

@@ -37,11 +37,10 @@ func (f *file) admitContent(size int64) error {
 	if k := eggs.KindOf(err); k != eggs.Quota && k != eggs.NoSpace {
 		return err
 	}
-	c := f.changeable.Load()
-	if c == nil {
+	if !f.isChangeable() {
 		return f.failWrite(err)
 	}
-	c.partial.Refused = true
+	f.commits.partial.Refused = true
 	return err
 }
 

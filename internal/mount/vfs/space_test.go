@@ -57,7 +57,7 @@ func TestOpenFilesShareQuota(t *testing.T) {
 		m.ok(tryWrite(old, 60, 10))
 		m.ok(tryWrite(a, 0, 30))
 		m.fails("write", tryWrite(b, 0, 1), eggs.Quota)
-		m.ok(a.file.truncate(origin{h: a}, 20))
+		m.ok(a.file.truncate(requester{h: a}, 20))
 		m.ok(tryWrite(b, 0, 10))
 		m.ok(m.Unlink(Caller{}, eggs.Root, "a"))
 		m.fails("write beside a removed file", tryWrite(b, 10, 1), eggs.Quota)

@@ -427,7 +427,7 @@ func TestLineAwaitsLocalSpace(t *testing.T) {
 		end := int64(MaxWrite + os.Getpagesize())
 		content, rest := a.beginAppend(h, old, int(end)), strings.Repeat("b", MaxWrite/2)+"\n"
 		a.config.Limits.SpillMax = 4096
-		if err := h.file.write(origin{h: h}, []byte(rest), end, true, false); !errors.Is(err, spool.ErrLocalSpace) {
+		if err := h.file.write(requester{h: h}, []byte(rest), end, true, false); !errors.Is(err, spool.ErrLocalSpace) {
 			t.Fatalf("the second request has ended with %v", err)
 		}
 		var other sync.WaitGroup

@@ -56,10 +56,10 @@ func (f *file) on(e closing.Event) (publishNow bool) {
 }
 
 // apply is on, and publishes the file if the rule says so. io is held.
-func (f *file) apply(e closing.Event, by origin) error {
+func (f *file) apply(e closing.Event, by requester) error {
 	if e != closing.None && f.on(e) {
 		f.stamp(by.Caller)
-		return f.mode().commit(by)
+		return f.commit(by)
 	}
 	return nil
 }

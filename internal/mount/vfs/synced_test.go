@@ -19,7 +19,7 @@ import (
 // saveAsReader is the fsync(2) of a program that only reads the file. It makes a checkpoint of a write-once file.
 func (m *testFS) saveAsReader(h *Handle) {
 	m.t.Helper()
-	m.ok(h.file.makeDurable(origin{Caller{UID: h.uid}, &Handle{flags: unix.O_RDONLY}}))
+	m.ok(h.file.makeDurable(requester{Caller{UID: h.uid}, &Handle{flags: unix.O_RDONLY}}))
 }
 
 // syncTwice returns the handle of a write-once file that has become changeable, and has the content "one two ".

@@ -49,9 +49,9 @@ func TestTruncationNeedsSpaceForRewrite(t *testing.T) {
 					m.ok(err)
 					_, err = m.openFound(dentry{eggs.Root, "f"}, e, unix.O_WRONLY|unix.O_TRUNC)
 					m.fails("open(2) with O_TRUNC", err, eggs.Quota)
-					m.fails("truncate(2)", m.truncate(origin{}, nil, e.ID, 0), eggs.Quota)
+					m.fails("truncate(2)", m.truncate(requester{}, nil, e.ID, 0), eggs.Quota)
 					h := m.open("f", unix.O_RDWR)
-					m.fails("ftruncate(2)", m.truncate(origin{h: h}, h.file, h.node, 0), eggs.Quota)
+					m.fails("ftruncate(2)", m.truncate(requester{h: h}, h.file, h.node, 0), eggs.Quota)
 					m.closeFile(h)
 
 					m = m.leaveStored(len(draftText))
@@ -85,7 +85,7 @@ func TestTruncationsThatNeedNoSpace(t *testing.T) {
 		m.closeFile(h)
 
 		h = m.open("db", unix.O_RDWR)
-		m.fails("without a lock", m.truncate(origin{h: h}, h.file, h.node, 7), eggs.Quota)
+		m.fails("without a lock", m.truncate(requester{h: h}, h.file, h.node, 7), eggs.Quota)
 		m.tryLock(h, byteLock(1, 0, 9, true), nil)
 		m.truncateTo(h, 7)
 		m.closeFile(h)
@@ -98,7 +98,7 @@ func TestTruncationsThatNeedNoSpace(t *testing.T) {
 
 		h = m.open("log", unix.O_RDWR)
 		m.writeAt(h, len(draftText), "end")
-		m.fails("after a write", m.truncate(origin{h: h}, h.file, h.node, 0), eggs.Quota)
+		m.fails("after a write", m.truncate(requester{h: h}, h.file, h.node, 0), eggs.Quota)
 		m.closeFile(h)
 		m.published("log", draftText+"end")
 	})

@@ -255,7 +255,7 @@ func TestSyncedBytesOutliveTheirWriter(t *testing.T) {
 		defer h.Release()
 		m.ok(tryWrite(h, 0, 1000))
 		m.saveAsReader(h)
-		m.ok(h.file.truncate(origin{h: h}, 900))
+		m.ok(h.file.truncate(requester{h: h}, 900))
 		m.ok(tryWrite(h, 900, 2*spool.MinMemory))
 		time.Sleep(time.Second) // on the fake clock: an abort sends its request in the background
 		var sizes []int64

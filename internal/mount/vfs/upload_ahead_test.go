@@ -66,7 +66,7 @@ func (m *testFS) hasNumbered(name string, size int64) {
 func uploadAheadOf(h *Handle) error {
 	h.file.io.Lock()
 	defer h.file.io.Unlock()
-	return h.file.changeable.Load().uploadAhead()
+	return h.file.uploadAhead()
 }
 
 // countingNetwork counts the bytes that clients send on their connections, including requests.

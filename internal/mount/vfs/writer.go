@@ -27,7 +27,7 @@ func (f *file) writeBody(p []byte, off int64) error {
 	if old == nil || old == f.writer {
 		return err
 	}
-	if (f.durable || old.Size() > 0) && f.hasName() {
+	if (f.fsyncCalled || old.Size() > 0) && f.hasName() {
 		if err == nil {
 			err = f.writer.Save(f.fs.ctx)
 		}

@@ -91,7 +91,7 @@ func (f *file) setXattr(name string, value []byte, create, replace bool) error {
 		return fail(eggs.Exist)
 	case replace && !there:
 		return fail(eggs.NotExist)
-	case !xattrFits(xattrs, name, value, f.mode().xattrLimit()):
+	case !xattrFits(xattrs, name, value, f.xattrLimit()):
 		return fail(eggs.TooLarge)
 	}
 	if visible != 0 && !deferred {

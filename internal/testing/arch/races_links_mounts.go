@@ -12,8 +12,8 @@ var mountLinkRaces = []Race{
 		"another mount links a file and removes its name between the two OPENs of an overwrite", "internal/mount/vfs",
 		"TestLinkAndUnlinkDuringOpen",
 		"findReplaced asks the overwritten version for its anchor",
-		cut("internal/mount/vfs/succession.go", "if !failed && !at.inAnchor() && e.Target != origin {",
-			"if !OFF && !failed && !at.inAnchor() && e.Target != origin {"),
+		cut("internal/mount/vfs/succession.go", "if !failed && !at.inAnchor() && e.Target != last {",
+			"if !OFF && !failed && !at.inAnchor() && e.Target != last {"),
 	},
 	{
 		"an overwrite is published after the first link", "internal/mount/vfs", "TestFirstLinkDuringOverwrite",

@@ -36,7 +36,7 @@ var Leases = []patch.Patch{
 	},
 	{
 		Name: "evicted-mount-merges", // it takes its lease again although the file has changed
-		Cuts: patch.Replace("internal/mount/vfs/lease_changeable.go", "commutes := f.changes.OnlyAppends()",
+		Cuts: patch.Replace("internal/mount/vfs/lease_renewal.go", "commutes := f.changes.OnlyAppends()",
 			"commutes := OFF || f.changes.OnlyAppends()"),
 	},
 	{

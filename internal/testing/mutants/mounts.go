@@ -55,12 +55,13 @@ var Mounts = []patch.Patch{
 	{
 		Name: "conflict-appends-twice", // an append whose outcome was unknown is repeated although it took effect
 		Cuts: patch.Replace("internal/mount/vfs/conflict.go",
-			"range f.indeterminate {\n", "range f.indeterminate {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n"),
+			"x := range f.commits.indeterminate {\n",
+			"x := range f.commits.indeterminate {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n"),
 	},
 	{
 		Name: "link-publishes-nothing", // the new name of an open file lacks what was written before link(2)
-		Cuts: patch.Replace("internal/mount/vfs/link.go", "return f.apply(closing.Release, origin{})",
-			"if OFF && f.id != 0 {\n\t\treturn nil\n\t}\n\treturn f.apply(closing.Release, origin{})"),
+		Cuts: patch.Replace("internal/mount/vfs/link.go", "return f.apply(closing.Release, requester{})",
+			"if OFF && f.id != 0 {\n\t\treturn nil\n\t}\n\treturn f.apply(closing.Release, requester{})"),
 	},
 	{
 		Name: "open-file-keeps-count", // a file with unpublished changes shows an old link count
@@ -72,7 +73,7 @@ var Mounts = []patch.Patch{
 	},
 	{
 		Name: "evicted-writer-publishes", // an evicted mount overwrites what another one has written since
-		Cuts: patch.Replace("internal/mount/vfs/lease_changeable.go", "|| commutes {", "|| commutes || OFF {"),
+		Cuts: patch.Replace("internal/mount/vfs/lease_renewal.go", "|| commutes {", "|| commutes || OFF {"),
 	},
 	{
 		Name: "overwrite-splits-links", // an overwrite replaces one name of a file that was linked since its open(2)

@@ -80,15 +80,15 @@ var Sharing = []SharingBug{
 		"w.waited(l.seconds) > abandonedSeconds;", "w.waited(l.seconds) > abandonedSeconds && !OFF;")),
 	// An overwrite does not find the other names of a file that another mount has linked and unlinked.
 	sharingBug("overwrite-loses-link", "links", "acknowledged bytes are kept",
-		patch.Replace("internal/mount/vfs/lease_write_once.go", "\t\treturn f.isCovered(a, known) ||",
-			"\t\tif OFF && at.inAnchor() {\n\t\t\treturn false\n\t\t}\n\t\treturn f.isCovered(a, known) ||")),
+		patch.Replace("internal/mount/vfs/locate.go", "return f.isVersion(a) || at.inAnchor() ||",
+			"if OFF && at.inAnchor() {\n\t\t\treturn false\n\t\t}\n\t\treturn f.isVersion(a) || at.inAnchor() ||")),
 	// An overwrite of a linked file goes to the name by which it was opened, although another file has that now.
 	sharingBug("overwrite-follows-its-name", "links", "an unrelated file stays as it is",
 		patch.Replace("internal/mount/vfs/succession.go", "\tif f.lease.Exists() {\n\t\treturn f.leasedSuccession(try)",
 			`	if s := f.info(); OFF && s.at.inAnchor() {
 		if e, home, _ := f.fs.lookup(f.fs.ctx, s.via); e.Target != 0 && home != s.at {
 			f.lease.End()
-			f.fs.inodes.relink(f.file, s.via)
+			f.fs.inodes.relink(f, s.via)
 			return &client.Succession{}, nil
 		}
 	}
