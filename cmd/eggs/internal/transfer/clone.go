@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/fsnode"
 )
 
 // cloneFiles is how many files Clone copies concurrently. Each is a few requests that share their commits.
@@ -116,16 +117,16 @@ func (t *Clone) checkOutside(ctx context.Context, from string, source, dir eggs.
 }
 
 // plain keeps all but the owner, and the set-id bits that would lend the new owner's rights.
-func (*Clone) plain(a attrs) *attrs {
-	if !a.isDir() {
-		a.mode &^= syscall.S_ISUID | syscall.S_ISGID
+func (*Clone) plain(a fsnode.Attrs) *fsnode.Attrs {
+	if !a.IsDir() {
+		a.Mode &^= syscall.S_ISUID | syscall.S_ISGID
 	}
-	a.uid, a.gid = uint32(os.Getuid()), uint32(os.Getgid())
+	a.UID, a.GID = uint32(os.Getuid()), uint32(os.Getgid())
 	return &a
 }
 
-func (*Clone) isCurrent(_, _ *attrs) bool { return false }
-func (*Clone) resolved()                  {}
-func (*Clone) began(node)                 {}
-func (*Clone) checkSource(node) error     { return nil } // see checkOutside
-func (*Clone) errIsDir(path string) error { return fspath.ErrorAt(path, eggs.IsDir) }
+func (*Clone) isCurrent(_, _ *fsnode.Attrs) bool { return false }
+func (*Clone) resolved()                         {}
+func (*Clone) began(fsnode.Node)                 {}
+func (*Clone) checkSource(fsnode.Node) error     { return nil } // see checkOutside
+func (*Clone) errIsDir(path string) error        { return fspath.ErrorAt(path, eggs.IsDir) }

@@ -3,8 +3,8 @@
 // that are there already, so they can be resumed.
 //
 // All three resolve their arguments and then run the same algorithm (copy.go) on nodes, which are open inodes of this
-// machine or of the cluster. Below its arguments a copy reaches every inode through its open directory, never by a
-// path. So it follows no symlink, even if another user modifies the trees meanwhile.
+// machine (package fsnode) or of the cluster. Below its arguments a copy reaches every inode through its open
+// directory, never by a path. So it follows no symlink, even if another user modifies the trees meanwhile.
 //
 // Folder copies single entries within a mount, for a user without a key.
 //

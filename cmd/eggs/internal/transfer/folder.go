@@ -17,6 +17,7 @@ import (
 
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/maintenance/fsnode"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/fileattr"
 )
@@ -24,8 +25,8 @@ import (
 // Folder is an open directory of a mount, into which single entries of the same mount are copied. A copy shares its
 // blocks, has the attributes of its source as far as the user may set them, and appears atomically.
 type Folder struct {
-	n    *localNode // nil: a dry run would have created it
-	like *attrs     // of its source, if it is new
+	n    *fsnode.Local // nil: a dry run would have created it
+	like *fsnode.Attrs // of its source, if it is new
 }
 
 // FolderCopy is a request to copy an entry into a Folder.
@@ -49,7 +50,7 @@ type Copied struct {
 
 // OpenFolder opens a directory.
 func OpenFolder(path string) (*Folder, error) {
-	n, err := (&machine{preserve: true}).open(unix.AT_FDCWD, path, path, 0)
+	n, err := (&fsnode.Machine{Preserve: true}).Open(unix.AT_FDCWD, path, path, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -58,12 +59,12 @@ func OpenFolder(path string) (*Folder, error) {
 
 // Open opens a subdirectory, and follows no symlink.
 func (f *Folder) Open(name string) (*Folder, error) {
-	n, err := f.n.child(name)
+	n, err := f.n.Child(name)
 	if err != nil {
 		return nil, err
 	}
-	if !n.a.isDir() {
-		n.close()
+	if !n.Attrs().IsDir() {
+		n.Close()
 		return nil, unix.ENOTDIR
 	}
 	return &Folder{n: n}, nil
@@ -75,37 +76,33 @@ func (f *Folder) Handle() string {
 	if f.n == nil {
 		return ""
 	}
-	return f.n.procPath()
+	return f.n.ProcPath()
 }
 
 // Close closes the directory.
-func (f *Folder) Close() {
-	if f.n != nil {
-		f.n.close()
-	}
-}
+func (f *Folder) Close() { f.n.Close() }
 
 // Copy copies an entry. A directory is copied without its entries, and returned; the caller fills, finishes and closes
 // it.
 func (f *Folder) Copy(ctx context.Context, o FolderCopy) (c Copied, dir *Folder, err error) {
-	from, err := (&machine{preserve: true, source: true}).open(unix.AT_FDCWD, o.From, o.From, unix.O_NOFOLLOW)
+	from, err := (&fsnode.Machine{Preserve: true, Source: true}).Open(unix.AT_FDCWD, o.From, o.From, unix.O_NOFOLLOW)
 	if err != nil {
 		return c, nil, err
 	}
-	defer from.close()
+	defer from.Close()
 	present, err := f.attrsOf(o.Name)
 	if err != nil {
 		return c, nil, err
 	}
-	if from.a.isDir() {
-		dir, err = f.copyDir(ctx, from.a, o, present, &c)
+	if from.Attrs().IsDir() {
+		dir, err = f.copyDir(ctx, *from.Attrs(), o, present, &c)
 		c.WasThere = present != nil && err == nil
 		return c, dir, err
 	}
-	c.Size = from.a.size
+	c.Size = from.Attrs().Size
 	switch {
 	case present == nil:
-	case present.isDir():
+	case present.IsDir():
 		return c, nil, unix.EISDIR
 	case f.hasCopy(from, o.Name, present):
 		c.WasThere = true
@@ -123,52 +120,54 @@ func (f *Folder) Copy(ctx context.Context, o FolderCopy) (c Copied, dir *Folder,
 }
 
 // attrsOf returns the attributes of an entry, or nil if the name is free.
-func (f *Folder) attrsOf(name string) (*attrs, error) {
+func (f *Folder) attrsOf(name string) (*fsnode.Attrs, error) {
 	if f.n == nil {
 		return nil, nil
 	}
-	n, err := f.n.child(name)
+	n, err := f.n.Child(name)
 	if err != nil {
 		return nil, fspath.UnlessGone(err)
 	}
-	defer n.close()
-	return &n.a, nil
+	defer n.Close()
+	return n.Attrs(), nil
 }
 
 // hasCopy reports whether a name has the content of a file. Size and time do not prove that, since programs set times.
 // So it compares the bytes, unless the file has not changed at all.
-func (f *Folder) hasCopy(from *localNode, name string, present *attrs) bool {
-	a := &from.a
-	if a.kind != present.kind || a.size != present.size || a.symlink != present.symlink {
+func (f *Folder) hasCopy(from *fsnode.Local, name string, present *fsnode.Attrs) bool {
+	a := from.Attrs()
+	if a.Kind != present.Kind || a.Size != present.Size || a.Symlink != present.Symlink {
 		return false
 	}
-	if !a.isRegular() || !a.mtime.Equal(present.mtime) {
-		return !a.isRegular()
+	if !a.IsRegular() || !a.Mtime.Equal(present.Mtime) {
+		return !a.IsRegular()
 	}
-	n, err := from.side.open(f.n.fd, name, name, unix.O_NOFOLLOW)
+	n, err := from.Side.Open(f.n.FD, name, name, unix.O_NOFOLLOW)
 	if err != nil {
 		return false
 	}
-	defer n.close()
-	if n.info.Sys().(*syscall.Stat_t).Ctim == from.info.Sys().(*syscall.Stat_t).Ctim {
+	defer n.Close()
+	if n.Info.Sys().(*syscall.Stat_t).Ctim == from.Info.Sys().(*syscall.Stat_t).Ctim {
 		return true
 	}
 	want, got := sha256.New(), sha256.New()
-	_, wantErr := io.Copy(want, io.NewSectionReader(from.f, 0, a.size))
-	_, gotErr := io.Copy(got, io.NewSectionReader(n.f, 0, a.size))
+	_, wantErr := io.Copy(want, io.NewSectionReader(from.File, 0, a.Size))
+	_, gotErr := io.Copy(got, io.NewSectionReader(n.File, 0, a.Size))
 	return wantErr == nil && gotErr == nil && bytes.Equal(want.Sum(nil), got.Sum(nil))
 }
 
-func (f *Folder) copyDir(ctx context.Context, like attrs, o FolderCopy, present *attrs, c *Copied) (*Folder, error) {
+func (f *Folder) copyDir(
+	ctx context.Context, like fsnode.Attrs, o FolderCopy, present *fsnode.Attrs, c *Copied,
+) (*Folder, error) {
 	switch {
-	case present != nil && !present.isDir():
+	case present != nil && !present.IsDir():
 		return nil, unix.EEXIST
 	case present != nil && o.Name != path.Base(o.From) && !grantsOf(present).Within(grantsOf(&like)):
 		return nil, unix.EEXIST // it is no copy that an interrupted restore has left, and would open the entries
 	case present == nil && o.DryRun:
 		return &Folder{}, nil
 	case present == nil:
-		if err := backoff.Uninterrupted(func() error { return unix.Mkdirat(f.n.fd, o.Name, 0o700) }); err != nil {
+		if err := backoff.Uninterrupted(func() error { return unix.Mkdirat(f.n.FD, o.Name, 0o700) }); err != nil {
 			return nil, err
 		}
 	}
@@ -181,8 +180,8 @@ func (f *Folder) copyDir(ctx context.Context, like attrs, o FolderCopy, present 
 	}
 	// Already now, since the repetition of an interrupted restore leaves the directory as it is.
 	writable := like
-	writable.mode |= 0o700
-	lost, err := preserve(ctx, dir.n, &writable)
+	writable.Mode |= 0o700
+	lost, err := fsnode.Preserve(ctx, dir.n, &writable)
 	c.Lacks, dir.like = lost.String(), &like
 	return dir, err
 }
@@ -192,68 +191,46 @@ func (f *Folder) Finish(ctx context.Context) error {
 	if f.like == nil {
 		return nil
 	}
-	return f.n.setModeAndTimes(ctx, f.n.a.mode&^0o700|f.like.mode&0o700, f.like.atime, f.like.mtime)
+	return f.n.SetModeAndTimes(ctx, f.n.Attrs().Mode&^0o700|f.like.Mode&0o700, f.like.Atime, f.like.Mtime)
 }
 
 // copyFile copies anything but a directory. The copy grants no more than replaced, which may be nil.
-func (f *Folder) copyFile(ctx context.Context, from *localNode, o FolderCopy, replaced *attrs) (string, error) {
-	like, flags := from.a, uint(unix.RENAME_NOREPLACE)
-	if replaced != nil {
-		flags = 0
-	}
-	if replaced != nil && replaced.isRegular() && like.isRegular() {
+func (f *Folder) copyFile(
+	ctx context.Context, from *fsnode.Local, o FolderCopy, replaced *fsnode.Attrs,
+) (string, error) {
+	like := *from.Attrs()
+	if replaced != nil && replaced.IsRegular() && like.IsRegular() {
 		mode, l := grantsOf(&like).Intersect(grantsOf(replaced))
-		like.mode, like.xattrs = mode&(replaced.mode|0o777), acl.With(like.xattrs, accessACL, l)
+		like.Mode, like.Xattrs = mode&(replaced.Mode|0o777), acl.With(like.Xattrs, accessACL, l)
 	}
-	created, err := f.n.create(ctx, o.Name, &like, from)
+	created, err := f.n.Create(ctx, o.Name, &like, from)
 	if err != nil {
 		return "", err
 	}
-	d := created.(*localDraft)
-	defer d.abort()
-	if like.isRegular() {
-		if err := shareContent(ctx, d.f, from.f, like.size); err != nil {
+	d := created.(*fsnode.LocalDraft)
+	defer d.Abort()
+	if like.IsRegular() {
+		if err := shareContent(ctx, d.File, from.File, like.Size); err != nil {
 			return "", err
 		}
 	}
-	if like.isRegular() && slices.ContainsFunc(slices.Collect(maps.Keys(like.xattrs)), fileattr.IsStamp) {
-		if err := d.reopen(); err != nil { // only a published version has its id
+	if like.IsRegular() && slices.ContainsFunc(slices.Collect(maps.Keys(like.Xattrs)), fileattr.IsStamp) {
+		if err := d.Reopen(); err != nil { // only a published version has its id
 			return "", err
 		}
-		if like.xattrs, err = o.Restamp(like.xattrs, d.temp); err != nil {
+		if like.Xattrs, err = o.Restamp(like.Xattrs, d.Temp); err != nil {
 			return "", err
 		}
 	}
-	lost, err := preserve(ctx, d, &like)
-	if err = cmp.Or(err, d.f.Close()); err != nil {
+	lost, err := fsnode.Preserve(ctx, d, &like)
+	if err = cmp.Or(err, d.File.Close()); err != nil {
 		return "", err
 	}
-	err = backoff.Uninterrupted(func() error { return unix.Renameat2(f.n.fd, d.temp, f.n.fd, o.Name, flags) })
-	if err == nil {
-		d.temp = ""
-	}
-	return lost.String(), err
+	return lost.String(), d.MoveTo(f.n, o.Name, replaced != nil)
 }
 
-// reopen closes a draft, which publishes its content, and opens it for setting attributes.
-func (d *localDraft) reopen() error {
-	id := d.a.id
-	if err := d.f.Close(); err != nil {
-		return err
-	}
-	n, err := d.dir.child(d.temp)
-	if err != nil {
-		return err
-	}
-	d.localNode, d.content = n, nil
-	if !n.a.isRegular() || n.a.links != 1 || n.a.id.device != id.device { // another user's file must not get them
-		return errReplaced
-	}
-	return nil
-}
-
-func grantsOf(a *attrs) acl.Grants {
-	return acl.Grants{Mode: a.mode, GID: a.gid, ACL: acl.Of(a.xattrs, accessACL)}
+func grantsOf(a *fsnode.Attrs) acl.Grants {
+	return acl.Grants{Mode: a.Mode, GID: a.GID, ACL: acl.Of(a.Xattrs, accessACL)}
 }
 
 // shareContent copies by copy_file_range(2), for which a mount shares blocks.

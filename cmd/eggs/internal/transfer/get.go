@@ -18,6 +18,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/fsnode"
 )
 
 // Get copies files and directories out of the file system.
@@ -29,7 +30,7 @@ type Get struct {
 	local     string
 	recursive bool
 	into      destinations
-	root      *localNode // the directory in which the copies of the sources are created
+	root      *fsnode.Local // the directory in which the copies of the sources are created
 }
 
 // NewGet prepares a copy of sources to local: into it if it is a directory, else as it. tree is that of fsys.
@@ -49,11 +50,7 @@ func NewGet(fsys *eggsfs.FS, tree client.API, sources []string, local string, re
 
 // Run copies, and returns the errors of the sources that could not be started.
 func (t *Get) Run(ctx context.Context, r Reporter) (missing []error) {
-	defer func() {
-		if t.root != nil {
-			t.root.close()
-		}
-	}()
+	defer func() { t.root.Close() }()
 	return t.run(ctx, r, copyFiles, &cluster{tree: t.tree}, t.sources, t.resolve)
 }
 
@@ -81,14 +78,14 @@ func (t *Get) resolve(p string) (plan, error) {
 		dir, name = filepath.Split(t.local)
 	}
 	if err := t.openRoot(cmp.Or(dir, ".")); err != nil && a.ID.IsDir() {
-		return nil, pathError("mkdir", t.local, cmp.Or(errors.Unwrap(err), err))
+		return nil, &fs.PathError{Op: "mkdir", Path: t.local, Err: cmp.Or(errors.Unwrap(err), err)}
 	} else if err != nil {
-		return nil, pathError("open", t.local, cmp.Or(errors.Unwrap(err), err))
+		return nil, &fs.PathError{Op: "open", Path: t.local, Err: cmp.Or(errors.Unwrap(err), err)}
 	}
 	return func(s *cluster) job {
 		root := *t.root
 		if s.verifies {
-			root.side = &machine{preserve: t.Preserve, verifies: true}
+			root.Side = &fsnode.Machine{Preserve: t.Preserve, Verifies: true}
 		}
 		return job{s.named(&a, p), &root, name}
 	}, nil
@@ -97,24 +94,24 @@ func (t *Get) resolve(p string) (plan, error) {
 // openRoot opens root, which is the same for all sources. A symlink on the command line is followed.
 func (t *Get) openRoot(dir string) (err error) {
 	if t.root == nil {
-		side := &machine{preserve: t.Preserve, awaitDir: t.AwaitDir}
-		t.root, err = side.open(unix.AT_FDCWD, dir, dir, 0)
-		side.root = t.root
+		side := &fsnode.Machine{Preserve: t.Preserve, AwaitDir: t.AwaitDir}
+		t.root, err = side.Open(unix.AT_FDCWD, dir, dir, 0)
+		side.Root = t.root
 	}
 	return err
 }
 
 // plain keeps the modification time, and the permissions that don't depend on an ACL.
-func (*Get) plain(a attrs) *attrs {
-	if a.isSpecial() {
+func (*Get) plain(a fsnode.Attrs) *fsnode.Attrs {
+	if a.IsSpecial() {
 		return nil
 	}
-	a.mode = WithoutACL(plainMode(&a), a.xattrs[accessACL])
+	a.Mode = fsnode.WithoutACL(plainMode(&a), a.Xattrs[accessACL])
 	return &a
 }
 
-func (*Get) isCurrent(have, want *attrs) bool {
-	return have.size == want.size && sameTime(have.mtime, want.mtime)
+func (*Get) isCurrent(have, want *fsnode.Attrs) bool {
+	return have.Size == want.Size && sameTime(have.Mtime, want.Mtime)
 }
 
 func (t *Get) resolved() {
@@ -123,12 +120,15 @@ func (t *Get) resolved() {
 	}
 }
 
-func (t *Get) began(dir node)           { t.into.addLocal(dir.(*localNode).info) }
-func (*Get) errIsDir(path string) error { return pathError("get", path, syscall.EISDIR) }
+func (t *Get) began(dir fsnode.Node) { t.into.addLocal(dir.(*fsnode.Local).Info) }
 
-func (t *Get) checkSource(dir node) error {
+func (*Get) errIsDir(path string) error {
+	return &fs.PathError{Op: "get", Path: path, Err: syscall.EISDIR}
+}
+
+func (t *Get) checkSource(dir fsnode.Node) error {
 	if t.into.has(dir.(*clusterNode).stored.ID) {
-		return fspath.ErrorAt(dir.attrs().path, eggs.E("", eggs.Loop, "left out, since the copy goes there"))
+		return fspath.ErrorAt(dir.Attrs().Path, eggs.E("", eggs.Loop, "left out, since the copy goes there"))
 	}
 	return nil
 }

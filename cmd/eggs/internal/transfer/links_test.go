@@ -1,12 +1,16 @@
 package transfer
 
-import "testing"
+import (
+	"testing"
+
+	"eggsfs/internal/maintenance/fsnode"
+)
 
 // TestClaimOutlivesGroup: two linked files of equal size and time had exchanged a name. When the first was done, the
 // second took the same file of the destination as its copy, and all four names became one file.
 func TestClaimOutlivesGroup(t *testing.T) {
 	var table linkTable
-	linked := func(inode uint64) *attrs { return &attrs{id: fileID{inode: inode}, links: 2} }
+	linked := func(inode uint64) *fsnode.Attrs { return &fsnode.Attrs{ID: fsnode.FileID{Inode: inode}, Links: 2} }
 	first, second, have := linked(1), linked(2), linked(3)
 	_, leave := table.enter(first, "x")
 	if !table.claim(have, first) {

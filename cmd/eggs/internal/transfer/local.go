@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"eggsfs/internal/maintenance/fsnode"
 )
 
 // LocalFile is a local file that gets its name when it is complete. If the name is that of a device or a pipe, it is
@@ -12,7 +14,7 @@ import (
 type LocalFile struct {
 	*os.File
 	name    string // that it will get; "" if it is written to directly
-	content sparseFile
+	content fsnode.SparseFile
 }
 
 // longestPart is how much of a name is in that of its unfinished file, which may have 255 bytes, too.
@@ -29,7 +31,7 @@ func CreateLocal(name string) (*LocalFile, error) {
 	}
 	base := filepath.Base(name)
 	temp, err := os.CreateTemp(filepath.Dir(name), "."+base[:min(len(base), longestPart)]+".*")
-	f := &LocalFile{File: temp, name: name, content: sparseFile{f: temp}}
+	f := &LocalFile{File: temp, name: name, content: fsnode.SparseFile{File: temp}}
 	return f, f.named(err)
 }
 
@@ -70,12 +72,12 @@ func (f *LocalFile) Finish(mode fs.FileMode, durable bool) error {
 	if f.name == "" {
 		return f.Close()
 	}
-	kept, err := keepLocalAccess(f.File, f.name, uint32(mode))
+	kept, err := fsnode.KeepLocalAccess(f.File, f.name, uint32(mode))
 	if err == nil {
 		err = f.Chmod(fs.FileMode(kept))
 	}
 	if err == nil {
-		err = f.content.end()
+		err = f.content.End()
 	}
 	if err == nil && durable {
 		err = f.Sync()

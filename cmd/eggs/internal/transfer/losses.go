@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/fsnode"
 )
 
 const (
@@ -22,55 +22,8 @@ const (
 	maxCauses = 1000
 )
 
-// lostAttr is an attribute that a copy of one file lacks.
-type lostAttr struct {
-	cause string // the attribute and why it is lost, in words that fit all files
-	text  string // the same with this file's values
-}
-
-func (l lostAttr) errorAt(path string) error {
-	return fmt.Errorf("%s: not preserved: %s", quote(path), l.text)
-}
-
-// losses lists what a copy of one file lacks, and why.
-type losses []lostAttr
-
-func (l losses) String() string {
-	var texts []string
-	for _, x := range l {
-		texts = append(texts, x.text)
-	}
-	return strings.Join(texts, "; ")
-}
-
-func (l *losses) add(what string, why error) {
-	text := fmt.Sprintf("%s (%v)", what, why)
-	*l = append(*l, lostAttr{cause: text, text: text})
-}
-
-// addValue is add for an attribute whose value is worth naming.
-func (l *losses) addValue(what, value string, why error) {
-	*l = append(*l, lostAttr{
-		cause: fmt.Sprintf("%s (%v)", what, why),
-		text:  fmt.Sprintf("%s %s (%v)", what, value, why),
-	})
-}
-
-// addAltered adds an attribute that was set to want without an error, and reads as got.
-func (l *losses) addAltered(what, want, got string) {
-	*l = append(*l, lostAttr{
-		cause: what + " (the destination stores another value)",
-		text:  fmt.Sprintf("%s %s (stored as %s)", what, want, got),
-	})
-}
-
-// note adds a refusal to the list. It returns other errors.
-func (l *losses) note(what string, err error) error {
-	if _, refused := errors.AsType[refusal](err); !refused {
-		return err
-	}
-	l.add(what, err)
-	return nil
+func errLost(path string, l fsnode.Loss) error {
+	return fmt.Errorf("%s: not preserved: %s", quote(path), l.Text)
 }
 
 // lossTable has the losses of a whole copy by cause, so that one which all files have hides no other error.
@@ -80,17 +33,17 @@ type lossTable struct {
 }
 
 type lossGroup struct {
-	first    lostAttr
+	first    fsnode.Loss
 	count    int64
 	paths    []string // the first in byte order, so that a repeated copy names the same
 	reported bool
 }
 
 // add counts a file's loss. It returns false if the table is full.
-func (t *lossTable) add(path string, l lostAttr) bool {
+func (t *lossTable) add(path string, l fsnode.Loss) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	g := t.byCause[l.cause]
+	g := t.byCause[l.Cause]
 	if g == nil {
 		if len(t.byCause) == maxCauses {
 			return false
@@ -99,7 +52,7 @@ func (t *lossTable) add(path string, l lostAttr) bool {
 			t.byCause = map[string]*lossGroup{}
 		}
 		g = &lossGroup{first: l}
-		t.byCause[l.cause] = g
+		t.byCause[l.Cause] = g
 	}
 	g.count++
 	i, _ := slices.BinarySearch(g.paths, path)
@@ -135,7 +88,7 @@ func (t *lossTable) unreported() (errs []error) {
 
 func (g *lossGroup) summary() error {
 	if g.count == 1 {
-		return g.first.errorAt(g.paths[0])
+		return errLost(g.paths[0], g.first)
 	}
 	var named []string
 	for _, p := range g.paths {
@@ -145,14 +98,14 @@ func (g *lossGroup) summary() error {
 	if more := g.count - int64(len(named)); more > 0 {
 		list += " and " + humanize.Comma(more) + " more"
 	}
-	return fmt.Errorf("%s: not preserved: %s: %s", display.Count(g.count, "file"), g.first.cause, list)
+	return fmt.Errorf("%s: not preserved: %s: %s", display.Count(g.count, "file"), g.first.Cause, list)
 }
 
 // report records the losses of a file for reportLosses. The file itself counts as copied.
-func (t *copier) report(ctx context.Context, path string, lost losses) {
+func (t *copier) report(ctx context.Context, path string, lost fsnode.Losses) {
 	for _, l := range lost {
 		if !t.losses.add(path, l) {
-			t.Failures.Add(ctx, l.errorAt(path))
+			t.Failures.Add(ctx, errLost(path, l))
 		}
 	}
 }
@@ -163,3 +116,5 @@ func (t *copier) reportLosses(ctx context.Context) {
 		t.Failures.Add(context.WithoutCancel(ctx), err)
 	}
 }
+
+func quote(s string) string { return display.Quote(s) }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/maintenance/fsnode"
 	"eggsfs/internal/testing/require"
 )
 
@@ -32,8 +33,8 @@ func TestManyCauses(t *testing.T) {
 	c.Failures = &r
 	ctx, interrupt := context.WithCancel(t.Context())
 	for i := range maxCauses + 2 {
-		var lost losses
-		lost.add(xattrName(fmt.Sprint("user.", i)), errors.New("too large"))
+		var lost fsnode.Losses
+		lost.Add(fsnode.XattrName(fmt.Sprint("user.", i)), errors.New("too large"))
 		c.report(ctx, "/f", lost)
 	}
 	interrupt()
@@ -51,7 +52,7 @@ func TestSkippedXattrs(t *testing.T) {
 		"security.capability": false, "security.NTACL": false, "system.nfs4_acl": false, "trusted.lover": false,
 		"trusted.overlay.opaque": false,
 	} {
-		have, want := &attrs{path: "/f"}, &attrs{xattrs: map[string][]byte{name: {1}}}
+		have, want := &fsnode.Attrs{Path: "/f"}, &fsnode.Attrs{Xattrs: map[string][]byte{name: {1}}}
 		if differs := len(attrDifferences(have, want)) > 0; differs == skipped {
 			t.Errorf("%s: the copy differs: %v", name, differs)
 		}
@@ -74,12 +75,12 @@ func TestSkippedXattrs(t *testing.T) {
 // TestVerifyCountsKnownLosses: the verification printed a line for each file that had lost its owner.
 func TestVerifyCountsKnownLosses(t *testing.T) {
 	c := comparison{copy: &copier{}}
-	var lost losses
-	lost.addValue("owner", "7", errors.New("not permitted"))
+	var lost fsnode.Losses
+	lost.AddValue("owner", "7", errors.New("not permitted"))
 	c.copy.report(t.Context(), "/f0", lost)
 	c.copy.losses.unreported()
 	for i := range 3 {
-		got := c.compareAttrs(t.Context(), &attrs{path: fmt.Sprint("/f", i)}, &attrs{uid: 7, gid: 8})
+		got := c.compareAttrs(t.Context(), &fsnode.Attrs{Path: fmt.Sprint("/f", i)}, &fsnode.Attrs{UID: 7, GID: 8})
 		if len(got) != 1 || got[0] != "group is 0, not 8" {
 			t.Errorf("the differences of one file are %q", got)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/fsnode"
 	"eggsfs/internal/maintenance/loss"
 )
 
@@ -24,9 +25,9 @@ func lazySurvey(ctx context.Context, c *client.Client) func() (*loss.Survey, err
 }
 
 // isLost reports whether the cluster knows that a file's content is lost. If it cannot tell, the file counts as intact.
-func isLost(ctx context.Context, n node) bool {
+func isLost(ctx context.Context, n fsnode.Node) bool {
 	file, ok := n.(*clusterNode)
-	if !ok || file.side.survey == nil || file.a.size == 0 {
+	if !ok || file.side.survey == nil || file.a.Size == 0 {
 		return false
 	}
 	survey, err := file.side.survey()
@@ -38,7 +39,7 @@ func isLost(ctx context.Context, n node) bool {
 }
 
 // withRemedy has the reads of a file in the cluster say what to do about missing blocks.
-func withRemedy(c content, remedy string) content {
+func withRemedy(c fsnode.Content, remedy string) fsnode.Content {
 	if file, ok := c.(clusterContent); ok {
 		return advisedContent{file, remedy}
 	}
@@ -55,7 +56,7 @@ func (c advisedContent) ReadAt(p []byte, off int64) (int, error) {
 	switch kind := eggs.KindOf(err); kind {
 	case eggs.IO, eggs.Corrupt, eggs.Unavailable:
 		err = fmt.Errorf("%s: %w: its content is lost or out of reach. If `eggs status` shows nodes or disks that are "+
-			"down, bring them back. Otherwise %s", quote(c.n.a.path), kind, c.remedy)
+			"down, bring them back. Otherwise %s", quote(c.n.a.Path), kind, c.remedy)
 	}
 	return n, err
 }

@@ -15,6 +15,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/fsnode"
 	"eggsfs/internal/testing/needs"
 )
 
@@ -143,16 +144,16 @@ func TestPreserveOversizedAttributes(t *testing.T) {
 	s := newScene(t)
 	side := &cluster{tree: s.c, c: s.c, preserve: true}
 	acl := aclOf(6, 6, 4, 6, 0)
-	want := &attrs{kind: syscall.S_IFREG, mode: 0o660, atime: time.Unix(1, 0), mtime: time.Unix(0, 0)}
-	want.xattrs = map[string][]byte{"user.a": make([]byte, 5000), "user.b": {1}, accessACL: acl[:20:20]}
+	want := &fsnode.Attrs{Kind: syscall.S_IFREG, Mode: 0o660, Atime: time.Unix(1, 0), Mtime: time.Unix(0, 0)}
+	want.Xattrs = map[string][]byte{"user.a": make([]byte, 5000), "user.b": {1}, accessACL: acl[:20:20]}
 	for id := byte(8); id < 255; id++ {
-		want.xattrs[accessACL] = append(want.xattrs[accessACL], 8, 0, 6, 0, id, 0, 0, 0)
+		want.Xattrs[accessACL] = append(want.Xattrs[accessACL], 8, 0, 6, 0, id, 0, 0, 0)
 	}
-	want.xattrs[accessACL] = append(want.xattrs[accessACL], acl[20:]...)
-	f, err := side.node(&client.Attr{ID: eggs.Root}, "/").create(t.Context(), "f", want, nil)
+	want.Xattrs[accessACL] = append(want.Xattrs[accessACL], acl[20:]...)
+	f, err := side.node(&client.Attr{ID: eggs.Root}, "/").Create(t.Context(), "f", want, nil)
 	s.must(err)
-	lost, err := preserve(t.Context(), f, want)
-	_, publishErr := f.publish(t.Context())
+	lost, err := fsnode.Preserve(t.Context(), f, want)
+	_, publishErr := f.Publish(t.Context())
 	s.must(err, publishErr)
 	if a := s.attr("/f"); len(lost) != 3 || a.Mode != 0o640 || len(a.Xattrs) != 1 || a.Mtime != 0 {
 		t.Errorf("lost %q; the file is %+v", lost, a)
@@ -197,7 +198,7 @@ func TestWithoutACL(t *testing.T) {
 		"the mask has less than group":  {0o640, 0o640, aclOf(6, 7, 7, 4, 0)},
 		"a user has less than everyone": {0o666, 0o644, aclOf(6, 4, 6, 6, 6)},
 	} {
-		if got := WithoutACL(x.mode, x.acl); got != x.want {
+		if got := fsnode.WithoutACL(x.mode, x.acl); got != x.want {
 			t.Errorf("%s: %o, want %o", say, got, x.want)
 		}
 	}
@@ -277,25 +278,26 @@ func TestSymlinksAreNotFollowed(t *testing.T) {
 		}
 
 		// A source is replaced between its listing and its copy.
-		src, err := (&machine{preserve: preserve, source: true}).named("src", true).open(t.Context())
+		src, err := (&fsnode.Machine{Preserve: preserve, Source: true}).Named("src", true).Open(t.Context())
 		s.must(err)
-		for page, err := range src.list(t.Context()) {
+		for page, err := range src.List(t.Context()) {
 			s.must(err, os.Rename("src/d", "gone"), os.Symlink("../victim", "src/d"))
 			_, err = openSource(t.Context(), page[0])
 			s.wantErrors(err, "src/d: it changed while it was copied")
 			break
 		}
-		src.close()
+		src.Close()
 	}
 }
 
 // TestLinkTableForgets: memory is needed only until a file's last name.
 func TestLinkTableForgets(t *testing.T) {
 	var table linkTable
-	source := &attrs{id: fileID{1, 1}, links: 3}
-	for range source.links {
+	source := &fsnode.Attrs{ID: fsnode.FileID{Device: 1, Inode: 1}, Links: 3}
+	for range source.Links {
 		_, leave := table.enter(source, "")
-		if !table.claim(&attrs{id: fileID{2, 2}}, source) || table.claim(&attrs{id: fileID{2, 2}}, &attrs{}) {
+		have := &fsnode.Attrs{ID: fsnode.FileID{Device: 2, Inode: 2}}
+		if !table.claim(have, source) || table.claim(have, &fsnode.Attrs{}) {
 			t.Error("a file must be the copy of one source only")
 		}
 		leave()
@@ -339,7 +341,7 @@ func TestPlainPutOfAnACL(t *testing.T) {
 	defer f.Close()
 	info, err := f.Stat()
 	s.must(err)
-	if got := PlainMode(f, info); got != 0o600 || info.Mode() != 0o660 {
+	if got := fsnode.PlainMode(f, info); got != 0o600 || info.Mode() != 0o660 {
 		t.Errorf("PlainMode of %v: %o", info.Mode(), got)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/fsnode"
 )
 
 // Put copies local files and directories into the file system.
@@ -85,39 +86,39 @@ func (t *Put) resolve(from string) (plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	source := (&machine{preserve: t.Preserve, source: true, awaitDir: t.AwaitDir}).named(from, st.IsDir())
+	source := (&fsnode.Machine{Preserve: t.Preserve, Source: true, AwaitDir: t.AwaitDir}).Named(from, st.IsDir())
 	id := dir.ID
 	return func(s *cluster) job { return job{source, s.node(&client.Attr{ID: id}, p), name} }, nil
 }
 
 // plain keeps the permissions and the modification time. The copy belongs to the current user.
-func (*Put) plain(a attrs) *attrs {
-	if a.isSpecial() {
+func (*Put) plain(a fsnode.Attrs) *fsnode.Attrs {
+	if a.IsSpecial() {
 		return nil
 	}
-	a.mode, a.uid, a.gid = plainMode(&a), uint32(os.Getuid()), uint32(os.Getgid())
+	a.Mode, a.UID, a.GID = plainMode(&a), uint32(os.Getuid()), uint32(os.Getgid())
 	return &a
 }
 
 // plainMode returns the mode of a plain copy between this machine and the cluster.
-func plainMode(a *attrs) uint32 {
-	if a.isDir() {
-		return a.mode & (0o777 | syscall.S_ISVTX)
+func plainMode(a *fsnode.Attrs) uint32 {
+	if a.IsDir() {
+		return a.Mode & (0o777 | syscall.S_ISVTX)
 	}
-	return a.mode & 0o777
+	return a.Mode & 0o777
 }
 
-func (*Put) isCurrent(have, want *attrs) bool {
-	return have.size == want.size && eggs.TimeOf(have.mtime) == eggs.TimeOf(want.mtime)
+func (*Put) isCurrent(have, want *fsnode.Attrs) bool {
+	return have.Size == want.Size && eggs.TimeOf(have.Mtime) == eggs.TimeOf(want.Mtime)
 }
 
 func (*Put) resolved()                  {}
-func (t *Put) began(dir node)           { t.into.add(dir.(*clusterNode).stored.ID) }
+func (t *Put) began(dir fsnode.Node)    { t.into.add(dir.(*clusterNode).stored.ID) }
 func (*Put) errIsDir(path string) error { return fspath.ErrorAt(path, eggs.IsDir) }
 
-func (t *Put) checkSource(dir node) error {
-	if t.into.hasLocal(dir.(*localNode).info) {
-		return fmt.Errorf("%s: left out, since the copy goes there", display.Quote(dir.attrs().path))
+func (t *Put) checkSource(dir fsnode.Node) error {
+	if t.into.hasLocal(dir.(*fsnode.Local).Info) {
+		return fmt.Errorf("%s: left out, since the copy goes there", display.Quote(dir.Attrs().Path))
 	}
 	return nil
 }

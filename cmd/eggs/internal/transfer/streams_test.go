@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/fsnode"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
@@ -25,12 +26,12 @@ func TestAdmitStream(t *testing.T) {
 		bubble.Run(t, func(t *testing.T) {
 			c := memcluster.New(t, memcluster.Config{Network: memnet.New(1).Host("127.0.0.1"), Class: class}).Client()
 			side := &cluster{tree: c, c: c, streams: semaphore.NewWeighted(streamBytes)}
-			var open []draft
+			var open []fsnode.Draft
 			create := func(name string, size int64) error {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
 				root := side.node(&client.Attr{ID: eggs.Root}, "/")
-				d, err := root.create(ctx, name, &attrs{kind: syscall.S_IFREG, size: size}, nil)
+				d, err := root.Create(ctx, name, &fsnode.Attrs{Kind: syscall.S_IFREG, Size: size}, nil)
 				if err == nil {
 					open = append(open, d)
 				}
@@ -48,10 +49,10 @@ func TestAdmitStream(t *testing.T) {
 				t.Fatalf("class %d: %d files are open, want %d", class, len(open), want)
 			}
 			require.NoError(t, create("small", 4<<20))
-			open[0].abort()
+			open[0].Abort()
 			require.NoError(t, create("next", 1<<30))
 			for _, d := range open {
-				d.abort()
+				d.Abort()
 			}
 		})
 	}

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/internal/maintenance/fsnode"
 	"eggsfs/internal/model/fileattr"
 )
 
@@ -17,8 +18,8 @@ import (
 // does a past time that may lack names.
 type surplusWalk struct {
 	*copier
-	deletes bool // otherwise it reports the topmost surplus names
-	source  node // the top directory
+	deletes bool        // otherwise it reports the topmost surplus names
+	source  fsnode.Node // the top directory
 }
 
 // deleteSurplus runs before the copy: a name may have changed its type, and removals change link counts and the times
@@ -34,13 +35,13 @@ func (t *copier) deleteSurplus(ctx context.Context, j job) error {
 
 // checkDeletes refuses a source that is no directory, or that would empty the destination.
 func (t *copier) checkDeletes(ctx context.Context, j job) error {
-	from, err := j.from.open(ctx)
+	from, err := j.from.Open(ctx)
 	if err != nil {
 		return err
 	}
-	defer from.close()
-	if !from.attrs().isDir() {
-		return fmt.Errorf("%s: not a directory, which --delete needs", quote(from.attrs().path))
+	defer from.Close()
+	if !from.Attrs().IsDir() {
+		return fmt.Errorf("%s: not a directory, which --delete needs", quote(from.Attrs().Path))
 	}
 	if empty, err := t.isEmpty(ctx, from, j.name); err != nil || !empty {
 		return err
@@ -49,19 +50,20 @@ func (t *copier) checkDeletes(ctx context.Context, j job) error {
 	if dir == nil {
 		return err
 	}
-	defer dir.close()
+	defer dir.Close()
 	if empty, err := t.isEmpty(ctx, dir, j.name); err != nil || empty {
 		return err
 	}
 	return fmt.Errorf("%s: the source is empty, so --delete would remove everything in %s: check that it is mounted",
-		quote(from.attrs().path), quote(dir.attrs().path))
+		quote(from.Attrs().Path), quote(dir.Attrs().Path))
 }
 
 // isEmpty reports whether a top directory of a job has only excluded names.
-func (t *copier) isEmpty(ctx context.Context, dir node, name string) (bool, error) {
+func (t *copier) isEmpty(ctx context.Context, dir fsnode.Node, name string) (bool, error) {
 	d := &copiedDir{path: t.pathIn(nil, name)}
-	for page, err := range dir.list(ctx) {
-		if err != nil || slices.ContainsFunc(page, func(e entry) bool { return !t.isExcluded(d, e.name, e.isDir) }) {
+	isIncluded := func(e fsnode.Entry) bool { return !t.isExcluded(d, e.Name, e.IsDir) }
+	for page, err := range dir.List(ctx) {
+		if err != nil || slices.ContainsFunc(page, isIncluded) {
 			return false, err
 		}
 	}
@@ -69,13 +71,13 @@ func (t *copier) isEmpty(ctx context.Context, dir node, name string) (bool, erro
 }
 
 // openDir opens a directory of the destination. It returns nil if the name is free, or has something else.
-func openDir(ctx context.Context, parent node, name string) (node, error) {
-	dir, err := parent.open(ctx, name)
+func openDir(ctx context.Context, parent fsnode.Node, name string) (fsnode.Node, error) {
+	dir, err := parent.Open(ctx, name)
 	if err != nil {
 		return nil, fspath.UnlessGone(err)
 	}
-	if !dir.attrs().isDir() {
-		dir.close()
+	if !dir.Attrs().IsDir() {
+		dir.Close()
 		return nil, nil
 	}
 	return dir, nil
@@ -91,14 +93,14 @@ func (t *copier) reportSurplus(ctx context.Context, jobs []job) {
 		return
 	}
 	for _, j := range jobs {
-		if j.from.isDir && names[j.name] == 1 {
+		if j.from.IsDir && names[j.name] == 1 {
 			(&surplusWalk{copier: t}).enter(ctx, j.from, j.name, target{dir: j.to})
 		}
 	}
 }
 
 // enter compares a directory of the source with the one that has a name in the destination.
-func (w *surplusWalk) enter(ctx context.Context, source entry, name string, in target) {
+func (w *surplusWalk) enter(ctx context.Context, source fsnode.Entry, name string, in target) {
 	if w.isExcluded(in.d, name, true) {
 		return
 	}
@@ -111,7 +113,7 @@ func (w *surplusWalk) enter(ctx context.Context, source entry, name string, in t
 		from, err := openSource(ctx, source)
 		if from != nil {
 			d.hold(from)
-			err = from.checkComplete(ctx)
+			err = from.CheckComplete(ctx)
 		}
 		if from == nil || err != nil {
 			if !w.DryRun { // the copy and the comparison report it
@@ -125,8 +127,8 @@ func (w *surplusWalk) enter(ctx context.Context, source entry, name string, in t
 			return nil, errKept(dir, isTheSource)
 		}
 		to := target{dir: dir, d: d}
-		return nil, w.eachEntry(ctx, dir, func(e entry) {
-			if e.isDir {
+		return nil, w.eachEntry(ctx, dir, func(e fsnode.Entry) {
+			if e.IsDir {
 				w.Failures.Add(ctx, w.compare(ctx, from, e, to))
 			} else {
 				w.file(ctx, d, func() error { return w.compare(ctx, from, e, to) })
@@ -136,50 +138,50 @@ func (w *surplusWalk) enter(ctx context.Context, source entry, name string, in t
 }
 
 // compare handles an entry of the destination by what has its name in the source.
-func (w *surplusWalk) compare(ctx context.Context, from node, e entry, in target) error {
-	if w.isExcluded(in.d, e.name, e.isDir) {
+func (w *surplusWalk) compare(ctx context.Context, from fsnode.Node, e fsnode.Entry, in target) error {
+	if w.isExcluded(in.d, e.Name, e.IsDir) {
 		return nil
 	}
-	source, err := from.lookup(ctx, e.name)
+	source, err := from.Lookup(ctx, e.Name)
 	absent := errors.Is(err, fs.ErrNotExist) && !errors.Is(err, client.ErrSnapshotRemoved)
 	if absent { // its version may have expired since enter
-		if err := from.checkComplete(ctx); err != nil {
+		if err := from.CheckComplete(ctx); err != nil {
 			return err
 		}
 	}
 	switch {
 	case err != nil && !absent:
 		return err
-	case !absent && w.isExcluded(in.d, e.name, source.isDir):
-	case !absent && e.name == fileattr.SnapshotDir: // a mount has this name in every directory
-	case !absent && source.isDir == e.isDir:
-		if e.isDir {
-			w.enter(ctx, source, e.name, in)
+	case !absent && w.isExcluded(in.d, e.Name, source.IsDir):
+	case !absent && e.Name == fileattr.SnapshotDir: // a mount has this name in every directory
+	case !absent && source.IsDir == e.IsDir:
+		if e.IsDir {
+			w.enter(ctx, source, e.Name, in)
 		}
-	case w.deletes && e.isDir, absent && w.Delete && e.isDir && len(w.Exclude) > 0: // it may have had to stay
+	case w.deletes && e.IsDir, absent && w.Delete && e.IsDir && len(w.Exclude) > 0: // it may have had to stay
 		w.deleteTree(ctx, e, in)
 	case w.deletes, absent && w.Delete:
 		return w.delete(ctx, e, in.dir)
 	case absent:
-		w.Surplus(in.dir.pathOf(e.name))
+		w.Surplus(in.dir.PathOf(e.Name))
 	}
 	return nil
 }
 
 // deleteTree removes a directory after all that is in it. Excluded names stay, with the directories above them.
-func (w *surplusWalk) deleteTree(ctx context.Context, e entry, in target) {
-	w.folder(ctx, in.d, w.pathIn(in.d, e.name), func(d *copiedDir) (func() error, error) {
-		dir, err := openDir(ctx, in.dir, e.name)
+func (w *surplusWalk) deleteTree(ctx context.Context, e fsnode.Entry, in target) {
+	w.folder(ctx, in.d, w.pathIn(in.d, e.Name), func(d *copiedDir) (func() error, error) {
+		dir, err := openDir(ctx, in.dir, e.Name)
 		if dir == nil {
 			return nil, err
 		}
 		d.hold(dir)
 		switch {
-		case dir.isBoundary(in.dir):
+		case dir.IsBoundary(in.dir):
 			return nil, errKept(dir, "it is a volume or a mount point")
 		case isSameDir(dir, w.source):
 			return nil, errKept(dir, isTheSource)
-		case e.name == fileattr.GatewayDir && isInCluster(dir):
+		case e.Name == fileattr.GatewayDir && isInCluster(dir):
 			return nil, errKept(dir, "it has the accounts, settings or uploads of an S3 gateway")
 		}
 		finish := func() error {
@@ -189,10 +191,10 @@ func (w *surplusWalk) deleteTree(ctx context.Context, e entry, in target) {
 			}
 			return w.delete(ctx, e, in.dir)
 		}
-		return finish, w.eachEntry(ctx, dir, func(below entry) {
-			if w.isExcluded(d, below.name, below.isDir) {
+		return finish, w.eachEntry(ctx, dir, func(below fsnode.Entry) {
+			if w.isExcluded(d, below.Name, below.IsDir) {
 				d.keeps.Store(true)
-			} else if below.isDir {
+			} else if below.IsDir {
 				w.deleteTree(ctx, below, target{dir: dir, d: d})
 			} else {
 				w.file(ctx, d, func() error { return w.delete(ctx, below, dir) })
@@ -202,41 +204,41 @@ func (w *surplusWalk) deleteTree(ctx context.Context, e entry, in target) {
 }
 
 // delete removes a file or an empty directory. The verification reports it instead.
-func (w *surplusWalk) delete(ctx context.Context, e entry, dir node) error {
+func (w *surplusWalk) delete(ctx context.Context, e fsnode.Entry, dir fsnode.Node) error {
 	if !w.deletes {
-		return fmt.Errorf("%s: only the destination has it, despite --delete", quote(dir.pathOf(e.name)))
+		return fmt.Errorf("%s: only the destination has it, despite --delete", quote(dir.PathOf(e.Name)))
 	}
 	if !w.DryRun {
-		if err := dir.removeEntry(ctx, e); err != nil {
+		if err := dir.RemoveEntry(ctx, e); err != nil {
 			return fspath.UnlessGone(err)
 		}
 	}
-	w.Surplus(dir.pathOf(e.name))
+	w.Surplus(dir.PathOf(e.Name))
 	return nil
 }
 
 const isTheSource = "it is the source of the copy"
 
-func errKept(dir node, why string) error {
-	return fmt.Errorf("%s: --delete leaves it alone, since %s", quote(dir.attrs().path), why)
+func errKept(dir fsnode.Node, why string) error {
+	return fmt.Errorf("%s: --delete leaves it alone, since %s", quote(dir.Attrs().Path), why)
 }
 
 // isInCluster reports whether a node is in EggsFS, also by way of a mount.
-func isInCluster(n node) bool {
-	local, ok := n.(*localNode)
-	return !ok || isEggsMount(local.a.id.device)
+func isInCluster(n fsnode.Node) bool {
+	local, ok := n.(*fsnode.Local)
+	return !ok || isEggsMount(local.Attrs().ID.Device)
 }
 
 // isSameDir reports whether two directories are the same, of which at most one is local. That may be on a mount.
-func isSameDir(a, b node) bool {
-	if _, ok := a.(*localNode); ok {
+func isSameDir(a, b fsnode.Node) bool {
+	if _, ok := a.(*fsnode.Local); ok {
 		a, b = b, a
 	}
-	local, ok := b.(*localNode)
+	local, ok := b.(*fsnode.Local)
 	if !ok {
-		return a.attrs().id == b.attrs().id
+		return a.Attrs().ID == b.Attrs().ID
 	}
 	var one destinations
 	one.add(a.(*clusterNode).stored.ID)
-	return one.hasLocal(local.info)
+	return one.hasLocal(local.Info)
 }

@@ -10,6 +10,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/fsnode"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/wait"
@@ -23,7 +24,7 @@ func TestDelete(t *testing.T) {
 	s.richTree()
 	s.must(file("outside/f", "stays", 0o644), os.Symlink("../outside", "src/gone"), os.Symlink("../outside", "src/dir"),
 		file("src/link/g", "", 0o644))
-	for i := range pageSize + 1 {
+	for i := range fsnode.PageSize + 1 {
 		s.must(file(fmt.Sprint("src/many/", i), "", 0o644))
 	}
 	outside := s.snapshot("outside")
@@ -75,9 +76,9 @@ type beforeLookup struct {
 	f func()
 }
 
-func (n beforeLookup) lookup(ctx context.Context, name string) (entry, error) {
+func (n beforeLookup) Lookup(ctx context.Context, name string) (fsnode.Entry, error) {
 	n.f()
-	return n.clusterNode.lookup(ctx, name)
+	return n.clusterNode.Lookup(ctx, name)
 }
 
 // purge removes the old versions of a name.
@@ -121,7 +122,7 @@ func TestDeleteWhileTimeExpires(t *testing.T) {
 	from, to := &cluster{tree: s.c.At(eggs.TimeOf(wait.Instant()))}, &cluster{tree: s.c, c: s.c}
 	a, b := s.attr("/a"), s.attr("/b")
 	s.must(s.c.Unlink(s.Context(), a.ID, "f", 0))
-	source := entry{isDir: true, open: func(context.Context) (node, error) {
+	source := fsnode.Entry{IsDir: true, Open: func(context.Context) (fsnode.Node, error) {
 		return beforeLookup{from.node(&a, "/a"), func() { s.purge("/a", "f") }}, nil
 	}}
 	err := runCopy(t, func(ctx context.Context, r Reporter) []error {

@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/fsnode"
 )
 
 // Bounds of a copy of many files. Each costs a round trip or two, and a large one keeps some disks busy.
@@ -21,7 +22,6 @@ const (
 	copyFiles   = 32      // files copied concurrently
 	copyFolders = 16      // directories being read at a time
 	copyPart    = 1 << 20 // bytes that a file is moved by
-	pageSize    = 1000    // entries that are read from a directory at a time
 )
 
 // Reporter receives what happens during a copy. It is called concurrently.
@@ -88,11 +88,11 @@ type copiedDir struct {
 	keeps  atomic.Bool  // --delete has spared a name below it
 	left   atomic.Int64 // entries that are not done, and the reading of the directory
 	finish func()
-	open   []node
+	open   []fsnode.Node
 }
 
 // hold keeps a node open until all that is in the directory is done.
-func (d *copiedDir) hold(n node) { d.open = append(d.open, n) }
+func (d *copiedDir) hold(n fsnode.Node) { d.open = append(d.open, n) }
 
 func (d *copiedDir) begin() {
 	if d != nil {
@@ -104,7 +104,7 @@ func (d *copiedDir) done() {
 	for ; d != nil && d.left.Add(-1) == 0; d = d.parent {
 		d.finish()
 		for _, n := range d.open {
-			n.close()
+			n.Close()
 		}
 	}
 }
@@ -152,14 +152,14 @@ func (t *treeCopy) folder(
 }
 
 // eachEntry calls visit with the entries of a directory, until the copy ends.
-func (t *treeCopy) eachEntry(ctx context.Context, dir node, visit func(entry)) error {
-	for page, err := range dir.list(ctx) {
+func (t *treeCopy) eachEntry(ctx context.Context, dir fsnode.Node, visit func(fsnode.Entry)) error {
+	for page, err := range dir.List(ctx) {
 		if err != nil || t.Failures.Ended(ctx) {
 			return err
 		}
 		for _, folders := range []bool{false, true} { // start the files before descending
 			for _, e := range page {
-				if e.isDir == folders {
+				if e.IsDir == folders {
 					visit(e)
 				}
 			}
@@ -177,13 +177,13 @@ func (t *treeCopy) move(ctx context.Context, to io.Writer, from io.Reader) error
 }
 
 // moveRange is move for n bytes from off on. Those of the cluster need no buffer.
-func (t *treeCopy) moveRange(ctx context.Context, to io.Writer, from content, off, n int64) error {
+func (t *treeCopy) moveRange(ctx context.Context, to io.Writer, from fsnode.Content, off, n int64) error {
 	stored, ok := from.(clusterContent)
 	if !ok {
 		return t.move(ctx, to, io.NewSectionReader(from, off, n))
 	}
 	for piece, err := range client.Pieces(stored.r, off, off+n) {
-		if err := cmp.Or(ctx.Err(), fspath.ErrorAt(stored.n.a.path, err)); err != nil {
+		if err := cmp.Or(ctx.Err(), fspath.ErrorAt(stored.n.a.Path, err)); err != nil {
 			return err
 		}
 		t.Progress.Add(0, int64(len(piece)))

@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/maintenance/fsnode"
 )
 
 // Verification says what was compared.
@@ -63,10 +65,10 @@ func (t *copier) verify(ctx context.Context, plans []plan) {
 	}
 }
 
-func (c *comparison) verifyEntry(ctx context.Context, e entry, name string, to target) {
+func (c *comparison) verifyEntry(ctx context.Context, e fsnode.Entry, name string, to target) {
 	switch {
-	case c.copy.isExcluded(to.d, name, e.isDir):
-	case e.isDir:
+	case c.copy.isExcluded(to.d, name, e.IsDir):
+	case e.IsDir:
 		c.copy.folder(ctx, to.d, c.copy.pathIn(to.d, name), func(d *copiedDir) (func() error, error) {
 			return nil, c.verifyDir(ctx, e, name, to, d)
 		})
@@ -76,15 +78,15 @@ func (c *comparison) verifyEntry(ctx context.Context, e entry, name string, to t
 }
 
 // openCopy opens the copy of a source. It fails unless that has the same type.
-func openCopy(ctx context.Context, source *attrs, dir node, name string) (node, error) {
-	n, err := dir.open(ctx, name)
+func openCopy(ctx context.Context, source *fsnode.Attrs, dir fsnode.Node, name string) (fsnode.Node, error) {
+	n, err := dir.Open(ctx, name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, errDiffers(dir.pathOf(name), source, []string{"it is missing"})
-	case err == nil && n.attrs().kind != source.kind:
-		n.close()
-		return nil, errDiffers(dir.pathOf(name), source, []string{
-			fmt.Sprintf("it is a %s, not a %s", kindNames[n.attrs().kind], kindNames[source.kind]),
+		return nil, errDiffers(dir.PathOf(name), source, []string{"it is missing"})
+	case err == nil && n.Attrs().Kind != source.Kind:
+		n.Close()
+		return nil, errDiffers(dir.PathOf(name), source, []string{
+			fmt.Sprintf("it is a %s, not a %s", kindNames[n.Attrs().Kind], kindNames[source.Kind]),
 		})
 	}
 	return n, err
@@ -96,14 +98,14 @@ var kindNames = map[uint32]string{
 }
 
 // errDiffers returns nil if there are no differences.
-func errDiffers(path string, source *attrs, differences []string) error {
+func errDiffers(path string, source *fsnode.Attrs, differences []string) error {
 	if len(differences) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s: differs from %s: %s", quote(path), quote(source.path), strings.Join(differences, "; "))
+	return fmt.Errorf("%s: differs from %s: %s", quote(path), quote(source.Path), strings.Join(differences, "; "))
 }
 
-func (c *comparison) verifyDir(ctx context.Context, e entry, name string, to target, d *copiedDir) error {
+func (c *comparison) verifyDir(ctx context.Context, e fsnode.Entry, name string, to target, d *copiedDir) error {
 	from, err := openSource(ctx, e)
 	if from == nil {
 		return err
@@ -112,29 +114,29 @@ func (c *comparison) verifyDir(ctx context.Context, e entry, name string, to tar
 	if name != "." && c.copy.direction.checkSource(from) != nil { // the copy has reported it
 		return nil
 	}
-	dir, err := openCopy(ctx, from.attrs(), to.dir, name)
+	dir, err := openCopy(ctx, from.Attrs(), to.dir, name)
 	if err != nil {
 		return err
 	}
 	d.hold(dir)
 	c.directories.Add(1)
-	if have, want := dir.attrs(), from.attrs(); c.copy.Preserve {
-		c.copy.Failures.Add(ctx, errDiffers(have.path, want, c.compareAttrs(ctx, have, want)))
+	if have, want := dir.Attrs(), from.Attrs(); c.copy.Preserve {
+		c.copy.Failures.Add(ctx, errDiffers(have.Path, want, c.compareAttrs(ctx, have, want)))
 	}
-	return c.copy.eachEntry(ctx, from, func(e entry) { c.verifyEntry(ctx, e, e.name, target{dir: dir, d: d}) })
+	return c.copy.eachEntry(ctx, from, func(e fsnode.Entry) { c.verifyEntry(ctx, e, e.Name, target{dir: dir, d: d}) })
 }
 
-func (c *comparison) verifyFile(ctx context.Context, e entry, name string, to target) error {
+func (c *comparison) verifyFile(ctx context.Context, e fsnode.Entry, name string, to target) error {
 	from, err := openSource(ctx, e)
 	if from == nil {
 		return err
 	}
-	defer from.close()
+	defer from.Close()
 	if c.copy.wanted(from) == nil {
 		return nil
 	}
-	want, g := from.attrs(), &linkGroup{}
-	if c.copy.Preserve && want.links > 1 {
+	want, g := from.Attrs(), &linkGroup{}
+	if c.copy.Preserve && want.Links > 1 {
 		var leave func()
 		g, leave = c.copy.links.enter(want, "")
 		defer leave()
@@ -143,22 +145,22 @@ func (c *comparison) verifyFile(ctx context.Context, e entry, name string, to ta
 	if err != nil {
 		return err
 	}
-	defer n.close()
+	defer n.Close()
 	c.files.Add(1)
-	have := n.attrs()
+	have := n.Attrs()
 	var differences []string
 	switch g.copy {
-	case have.id: // it was compared under another name
+	case have.ID: // it was compared under another name
 		return nil
-	case fileID{}:
-		g.copy, g.path = have.id, have.path
+	case fsnode.FileID{}:
+		g.copy, g.path = have.ID, have.Path
 	default:
 		differences = append(differences, "it is not a hard link to "+quote(g.path))
 	}
 	if c.copy.Preserve {
-		if have.links != want.links {
-			links := difference{"link count", fmt.Sprintf("is %d, not %d", have.links, want.links)}
-			differences = append(differences, c.describe(ctx, have.path, links)...)
+		if have.Links != want.Links {
+			links := difference{"link count", fmt.Sprintf("is %d, not %d", have.Links, want.Links)}
+			differences = append(differences, c.describe(ctx, have.Path, links)...)
 		}
 		differences = append(differences, c.compareAttrs(ctx, have, want)...)
 	}
@@ -169,26 +171,26 @@ func (c *comparison) verifyFile(ctx context.Context, e entry, name string, to ta
 	if err != nil {
 		c.copy.Failures.Add(ctx, err)
 	}
-	return errDiffers(have.path, want, differences)
+	return errDiffers(have.Path, want, differences)
 }
 
 // compareAttrs is attrDifferences without the extended attributes that no copy can have. These are losses, which are
 // reported once for each cause.
-func (c *comparison) compareAttrs(ctx context.Context, have, want *attrs) []string {
-	var lost losses
+func (c *comparison) compareAttrs(ctx context.Context, have, want *fsnode.Attrs) []string {
+	var lost fsnode.Losses
 	portable := *want
-	portable.xattrs = maps.Clone(want.xattrs)
-	for name := range want.xattrs {
-		if isSkipped(name) {
+	portable.Xattrs = maps.Clone(want.Xattrs)
+	for name := range want.Xattrs {
+		if fsnode.IsSkipped(name) {
 			c.skipped.Add(1)
-		} else if _, there := have.xattrs[name]; !there && !isPortable(name) {
+		} else if _, there := have.Xattrs[name]; !there && !fsnode.IsPortable(name) {
 			c.failed.Store(true)
-			lost.add(xattrName(name), errNamespace)
-			delete(portable.xattrs, name)
+			lost.Add(fsnode.XattrName(name), fsnode.ErrNamespace)
+			delete(portable.Xattrs, name)
 		}
 	}
-	c.copy.report(ctx, have.path, lost)
-	return c.describe(ctx, have.path, attrDifferences(have, &portable)...)
+	c.copy.report(ctx, have.Path, lost)
+	return c.describe(ctx, have.Path, attrDifferences(have, &portable)...)
 }
 
 // difference is an attribute in which a copy differs from its source.
@@ -204,69 +206,70 @@ func (c *comparison) describe(ctx context.Context, path string, all ...differenc
 			continue
 		}
 		c.failed.Store(true)
-		c.copy.report(ctx, path, losses{{cause: d.what + " (--verify finds a difference)", text: "--verify: " + text}})
+		lost := fsnode.Loss{Cause: d.what + " (--verify finds a difference)", Text: "--verify: " + text}
+		c.copy.report(ctx, path, fsnode.Losses{lost})
 	}
 	return texts
 }
 
 // attrDifferences describes in which attributes a copy differs from its source. Reading changes the access time, so
 // that does not count.
-func attrDifferences(have, want *attrs) (all []difference) {
+func attrDifferences(have, want *fsnode.Attrs) (all []difference) {
 	add := func(what, format string, a ...any) { all = append(all, difference{what, fmt.Sprintf(format, a...)}) }
-	if have.uid != want.uid {
-		add("owner", "is %d, not %d", have.uid, want.uid)
+	if have.UID != want.UID {
+		add("owner", "is %d, not %d", have.UID, want.UID)
 	}
-	if have.gid != want.gid {
-		add("group", "is %d, not %d", have.gid, want.gid)
+	if have.GID != want.GID {
+		add("group", "is %d, not %d", have.GID, want.GID)
 	}
-	if have.mode != want.mode && !want.isSymlink() {
-		add("mode", "is %04o, not %04o", have.mode, want.mode)
+	if have.Mode != want.Mode && !want.IsSymlink() {
+		add("mode", "is %04o, not %04o", have.Mode, want.Mode)
 	}
-	if !have.mtime.Equal(want.mtime) {
-		add("modification time", "is %s, not %s", timeText(have.mtime), timeText(want.mtime))
+	if !have.Mtime.Equal(want.Mtime) {
+		add("modification time", "is %s, not %s", fsnode.TimeText(have.Mtime), fsnode.TimeText(want.Mtime))
 	}
-	for _, name := range changedXattrs(have.xattrs, want.xattrs) {
-		_, there := have.xattrs[name]
-		switch _, wanted := want.xattrs[name]; {
+	for _, name := range fsnode.ChangedXattrs(have.Xattrs, want.Xattrs) {
+		_, there := have.Xattrs[name]
+		switch _, wanted := want.Xattrs[name]; {
 		case !there:
-			add(xattrName(name), "is missing")
+			add(fsnode.XattrName(name), "is missing")
 		case !wanted:
-			add(xattrName(name), "is not in the source")
+			add(fsnode.XattrName(name), "is not in the source")
 		default:
-			add(xattrName(name), "has another value")
+			add(fsnode.XattrName(name), "has another value")
 		}
 	}
 	return all
 }
 
 // contentDifference describes how the content of two files of the same type differs, or returns "".
-func (c *comparison) contentDifference(ctx context.Context, n, from node) (string, error) {
-	switch have, want := n.attrs(), from.attrs(); {
-	case have.symlink != want.symlink:
-		return fmt.Sprintf("target is %s, not %s", quote(have.symlink), quote(want.symlink)), nil
-	case have.device != want.device:
+func (c *comparison) contentDifference(ctx context.Context, n, from fsnode.Node) (string, error) {
+	switch have, want := n.Attrs(), from.Attrs(); {
+	case have.Symlink != want.Symlink:
+		return fmt.Sprintf("target is %s, not %s", quote(have.Symlink), quote(want.Symlink)), nil
+	case have.Device != want.Device:
 		return fmt.Sprintf("device is %d:%d, not %d:%d",
-			unix.Major(have.device), unix.Minor(have.device), unix.Major(want.device), unix.Minor(want.device)), nil
-	case !want.isRegular():
+			unix.Major(have.Device), unix.Minor(have.Device), unix.Major(want.Device), unix.Minor(want.Device)), nil
+	case !want.IsRegular():
 		return "", nil
-	case have.size != want.size:
-		return fmt.Sprintf("size is %d, not %d", have.size, want.size), nil
+	case have.Size != want.Size:
+		return fmt.Sprintf("size is %d, not %d", have.Size, want.Size), nil
 	}
-	a, err := n.read(ctx, true) // an import keeps its access times
+	a, err := n.Read(ctx, true) // an import keeps its access times
 	if err != nil {
 		return "", err
 	}
-	defer a.close()
-	b, err := from.read(ctx, true)
+	defer a.Close()
+	b, err := from.Read(ctx, true)
 	if err != nil {
 		return "", err
 	}
-	defer b.close()
+	defer b.Close()
 	a = withRemedy(a, "remove this file, and copy it again")
 	b = withRemedy(b, "restore this file from another copy")
-	at, err := c.copy.firstDifference(ctx, a, b, from.attrs().size)
+	at, err := c.copy.firstDifference(ctx, a, b, from.Attrs().Size)
 	if err == nil {
-		c.bytes.Add(from.attrs().size)
+		c.bytes.Add(from.Attrs().Size)
 	}
 	if at < 0 {
 		return "", err
@@ -275,7 +278,7 @@ func (c *comparison) contentDifference(ctx context.Context, n, from node) (strin
 }
 
 // firstDifference returns the offset of the first byte that differs, or -1. It skips the holes that both files have.
-func (t *copier) firstDifference(ctx context.Context, a, b content, size int64) (int64, error) {
+func (t *copier) firstDifference(ctx context.Context, a, b fsnode.Content, size int64) (int64, error) {
 	bufA, bufB := t.buffers.Get().(*[copyPart]byte), t.buffers.Get().(*[copyPart]byte)
 	defer t.buffers.Put(bufA)
 	defer t.buffers.Put(bufB)
@@ -283,8 +286,8 @@ func (t *copier) firstDifference(ctx context.Context, a, b content, size int64) 
 		if err := ctx.Err(); err != nil {
 			return -1, err
 		}
-		if n, hole := a.extent(off); hole {
-			if m, hole := b.extent(off); hole {
+		if n, hole := a.Extent(off); hole {
+			if m, hole := b.Extent(off); hole {
 				off += min(n, m, size-off)
 				continue
 			}

@@ -1,4 +1,4 @@
-package transfer
+package fsnode
 
 import (
 	"bytes"
@@ -13,9 +13,9 @@ const (
 	holeBlock = 4 << 10 // bytes
 )
 
-// sparseFile appends to a new local file, and leaves holes for zeros.
-type sparseFile struct {
-	f *os.File
+// SparseFile appends to a new local file, and leaves holes for zeros.
+type SparseFile struct {
+	File *os.File
 	// everyBlock makes each block of zeros a hole. That restores the holes that are too short for the cluster.
 	everyBlock bool
 	size       int64
@@ -24,13 +24,13 @@ type sparseFile struct {
 
 func isZeros(b []byte) bool { return b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) }
 
-func (s *sparseFile) Write(b []byte) (done int, err error) {
+func (s *SparseFile) Write(b []byte) (done int, err error) {
 	for done < len(b) && err == nil {
 		n, zeros := s.nextRun(b[done:])
 		if zeros {
 			err = s.WriteZeros(int64(n))
 		} else {
-			n, err = s.f.Write(b[done : done+n])
+			n, err = s.File.Write(b[done : done+n])
 			s.size, s.hole = s.size+int64(n), false
 		}
 		done += n
@@ -39,7 +39,7 @@ func (s *sparseFile) Write(b []byte) (done int, err error) {
 }
 
 // nextRun returns how many bytes at the start of b are to be written together, or to be skipped.
-func (s *sparseFile) nextRun(b []byte) (n int, zeros bool) {
+func (s *SparseFile) nextRun(b []byte) (n int, zeros bool) {
 	if !s.everyBlock {
 		return len(b), len(b) >= minHole && isZeros(b)
 	}
@@ -52,17 +52,17 @@ func (s *sparseFile) nextRun(b []byte) (n int, zeros bool) {
 }
 
 // WriteZeros appends a hole.
-func (s *sparseFile) WriteZeros(n int64) error {
+func (s *SparseFile) WriteZeros(n int64) error {
 	s.size, s.hole = s.size+n, true
-	_, err := s.f.Seek(n, io.SeekCurrent)
+	_, err := s.File.Seek(n, io.SeekCurrent)
 	return err
 }
 
-// end makes the file as long as what was written to it.
-func (s *sparseFile) end() error {
+// End makes the file as long as what was written to it.
+func (s *SparseFile) End() error {
 	if !s.hole {
 		return nil
 	}
 	s.hole = false
-	return s.f.Truncate(s.size)
+	return s.File.Truncate(s.size)
 }
