@@ -72,7 +72,8 @@ func asNode(n *Local, err error) (Node, error) {
 	return n, nil
 }
 
-// Open opens a name with flags, which are 0 or O_NOFOLLOW. It starts with O_PATH, since opening a device has effects.
+// Open opens a name with flags: 0, O_NOFOLLOW, or O_DIRECTORY for a directory that must be readable. It starts with
+// O_PATH, since opening a device has effects.
 func (m *Machine) Open(dir int, name, path string, flags int) (*Local, error) {
 	fd, err := openAt(dir, name, flags|unix.O_PATH, 0)
 	if err != nil {
@@ -83,7 +84,7 @@ func (m *Machine) Open(dir int, name, path string, flags int) (*Local, error) {
 		unix.Close(fd)
 		return nil, pathError("stat", path, err)
 	}
-	reads, kind := m.Source || m.Verifies, st.Mode&unix.S_IFMT
+	reads, kind := m.Source || m.Verifies || flags == unix.O_DIRECTORY, st.Mode&unix.S_IFMT
 	if kind == unix.S_IFDIR || kind == unix.S_IFREG && reads {
 		readable, err := m.openReadable(dir, name, flags, kind)
 		if err == nil {
@@ -232,31 +233,32 @@ func (n *Local) readSized(call func(path string, buf []byte) (int, error)) (resu
 }
 
 // refused makes any error a refusal, since file systems report their limits with all kinds of errors.
-func refused(err error) error {
+func refused(xattr string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return Refusal{err}
+	return Refusal{Cause: err, Xattr: xattr}
 }
 
 func (n *Local) Chown(_ context.Context, uid, gid uint32) error {
 	if uid == math.MaxUint32 || gid == math.MaxUint32 { // chown(2) would succeed, and leave it unchanged
-		return Refusal{unix.EINVAL}
+		return Refusal{Cause: unix.EINVAL}
 	}
-	return refused(backoff.Uninterrupted(func() error {
+	return refused("", backoff.Uninterrupted(func() error {
 		return unix.Fchownat(n.FD, "", int(uid), int(gid), unix.AT_EMPTY_PATH)
 	}))
 }
 
+// SetXattr takes only portable attributes with Machine.Preserve.
 func (n *Local) SetXattr(_ context.Context, name string, value []byte) error {
-	if !IsPortable(name) {
+	if n.Side.Preserve && !IsPortable(name) {
 		return ErrNamespace
 	}
-	return n.changeXattr(func(path string) error { return unix.Setxattr(path, name, value, 0) })
+	return n.changeXattr(name, func(path string) error { return unix.Setxattr(path, name, value, 0) })
 }
 
 func (n *Local) RemoveXattr(_ context.Context, name string) error {
-	return n.changeXattr(func(path string) error {
+	return n.changeXattr(name, func(path string) error {
 		if err := unix.Removexattr(path, name); err != unix.ENODATA {
 			return err
 		}
@@ -265,12 +267,12 @@ func (n *Local) RemoveXattr(_ context.Context, name string) error {
 }
 
 // changeXattr lets the owner write to the inode if a change needs that. SetModeAndTimes follows.
-func (n *Local) changeXattr(change func(path string) error) error {
+func (n *Local) changeXattr(name string, change func(path string) error) error {
 	err := n.viaProc(change)
 	if err == unix.EACCES && n.stat() == nil && n.chmod(n.a.Mode|0o200) == nil {
 		err = n.viaProc(change)
 	}
-	return refused(err)
+	return refused(name, err)
 }
 
 func (n *Local) chmod(mode uint32) error {
@@ -296,7 +298,7 @@ func (n *Local) SetModeAndTimes(_ context.Context, mode uint32, atime, mtime tim
 	case !n.Side.Preserve:
 		return pathError(op, n.a.Path, err)
 	case err != nil:
-		return Refusal{err}
+		return Refusal{Cause: err}
 	}
 	return n.stat()
 }

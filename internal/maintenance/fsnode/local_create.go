@@ -55,8 +55,9 @@ func (n *Local) AllowWrites(context.Context) error {
 	return pathError("chmod", n.a.Path, n.chmod(n.a.Mode|0o700))
 }
 
-func (n *Local) remove(temp string) {
-	_ = backoff.Uninterrupted(func() error { return unix.Unlinkat(n.FD, temp, 0) }) // another error is being reported
+// Remove tries to remove a name that is no directory.
+func (n *Local) Remove(name string) {
+	_ = backoff.Uninterrupted(func() error { return unix.Unlinkat(n.FD, name, 0) }) // callers report other errors
 }
 
 // LocalDraft is a Draft under a temporary name.
@@ -65,7 +66,7 @@ type LocalDraft struct {
 	dir        *Local
 	Temp, name string // Temp is "" once it is gone
 	like       *Attrs
-	content    *SparseFile // of a regular file
+	Content    *SparseFile // of a regular file
 }
 
 func (n *Local) Create(_ context.Context, name string, like *Attrs, _ Node) (Draft, error) {
@@ -75,7 +76,7 @@ func (n *Local) Create(_ context.Context, name string, like *Attrs, _ Node) (Dra
 		return nil, err
 	}
 	if d.Local, err = n.Side.adopt(fd, n.PathOf(name)); err != nil {
-		n.remove(d.Temp)
+		n.Remove(d.Temp)
 		return nil, err
 	}
 	// Only open(2) creates and opens in one step. Another user's file must not get the attributes.
@@ -84,7 +85,7 @@ func (n *Local) Create(_ context.Context, name string, like *Attrs, _ Node) (Dra
 		return nil, fmt.Errorf("%s: another program replaced it while it was created", display.Quote(a.Path))
 	}
 	if like.IsRegular() {
-		d.content = &SparseFile{File: d.File, everyBlock: n.Side.Preserve}
+		d.Content = &SparseFile{File: d.File, everyBlock: n.Side.Preserve}
 	}
 	return d, nil
 }
@@ -101,28 +102,28 @@ func (d *LocalDraft) createTemp() (int, error) {
 			return 0, pathError("symlink", path, err)
 		}
 	default:
-		err := backoff.Uninterrupted(func() error { return unix.Mknodat(dir, d.Temp, like.Kind, int(like.Device)) })
-		if err != nil {
+		mknod := func() error { return unix.Mknodat(dir, d.Temp, like.Kind|0o600, int(like.Device)) }
+		if err := backoff.Uninterrupted(mknod); err != nil {
 			return 0, pathError("mknod", path, err)
 		}
 	}
 	fd, err := openAt(dir, d.Temp, unix.O_PATH|unix.O_NOFOLLOW, 0)
 	if err != nil {
-		d.dir.remove(d.Temp)
+		d.dir.Remove(d.Temp)
 	}
 	return fd, pathError("open", path, err)
 }
 
 func (d *LocalDraft) Filler() Filler {
-	if d.content == nil {
+	if d.Content == nil {
 		return nil
 	}
-	return d.content
+	return d.Content
 }
 
 func (d *LocalDraft) SetModeAndTimes(ctx context.Context, mode uint32, atime, mtime time.Time) error {
-	if d.content != nil { // first, since it changes the time and clears the set-id bits
-		if err := d.content.End(); err != nil {
+	if d.Content != nil { // first, since it changes the time and clears the set-id bits
+		if err := d.Content.End(); err != nil {
 			return err
 		}
 	}
@@ -149,10 +150,13 @@ func (d *LocalDraft) Publish(ctx context.Context) (_ FileID, err error) {
 // MoveTo gives a closed draft a name in any directory. Without replace, it fails if the name is taken.
 func (d *LocalDraft) MoveTo(dir *Local, name string, replace bool) error {
 	err := backoff.Uninterrupted(func() error {
-		if replace {
-			return unix.Renameat(d.dir.FD, d.Temp, dir.FD, name)
+		if !replace {
+			err := unix.Renameat2(d.dir.FD, d.Temp, dir.FD, name, unix.RENAME_NOREPLACE)
+			if err != unix.EINVAL { // otherwise the flag is unknown, as on NFS, and the kernel has found the name free
+				return err
+			}
 		}
-		return unix.Renameat2(d.dir.FD, d.Temp, dir.FD, name, unix.RENAME_NOREPLACE)
+		return unix.Renameat(d.dir.FD, d.Temp, dir.FD, name)
 	})
 	if err == nil {
 		d.Temp = ""
@@ -170,7 +174,7 @@ func (d *LocalDraft) Reopen() error {
 	if err != nil {
 		return err
 	}
-	d.Local, d.content = n, nil
+	d.Local, d.Content = n, nil
 	if !n.a.IsRegular() || n.a.Links != 1 || n.a.ID.Device != id.Device { // another user's file must not get them
 		return ErrReplaced
 	}
@@ -180,7 +184,7 @@ func (d *LocalDraft) Reopen() error {
 func (d *LocalDraft) Abort() {
 	d.Close()
 	if d.Temp != "" {
-		d.dir.remove(d.Temp)
+		d.dir.Remove(d.Temp)
 	}
 }
 
@@ -188,9 +192,9 @@ func (d *LocalDraft) Abort() {
 func (n *Local) Linker(name string, file FileID) LinkFunc {
 	side, rel := n.Side, filepath.Join(n.rel, name)
 	return func(_ context.Context, to Node, name string) error {
-		first, err := side.Root.descend(rel)
+		first, err := side.Root.Descend(rel, 0)
 		if err != nil {
-			return Refusal{err}
+			return Refusal{Cause: err}
 		}
 		defer first.Close()
 		if first.a.ID != file {
@@ -208,22 +212,22 @@ func (n *Local) AddName(dir *Local, name string, replace bool) error {
 		})
 	}
 	if err := link(name); err != unix.EEXIST || !replace {
-		return refused(err)
+		return refused("", err)
 	}
 	temp := undelete.DraftName(name)
 	if err := link(temp); err != nil {
-		return Refusal{err}
+		return Refusal{Cause: err}
 	}
-	defer dir.remove(temp) // rename(2) keeps both names if they are the same file
+	defer dir.Remove(temp) // rename(2) keeps both names if they are the same file
 	err := backoff.Uninterrupted(func() error { return unix.Renameat(dir.FD, temp, dir.FD, name) })
 	return pathError("get", dir.PathOf(name), err)
 }
 
-// descend opens a relative path with O_PATH, and follows no symlink in it.
-func (n *Local) descend(rel string) (*Local, error) {
+// Descend opens a relative path with O_PATH, and follows no symlink in it. flags are 0 or O_DIRECTORY.
+func (n *Local) Descend(rel string, flags int) (*Local, error) {
 	fd := n.FD
 	for name := range strings.SplitSeq(rel, "/") {
-		next, err := openAt(fd, name, unix.O_PATH|unix.O_NOFOLLOW, 0)
+		next, err := openAt(fd, name, flags|unix.O_PATH|unix.O_NOFOLLOW, 0)
 		if fd != n.FD {
 			unix.Close(fd)
 		}

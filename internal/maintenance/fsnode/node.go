@@ -137,9 +137,12 @@ type Filler interface {
 
 // Refusal is the error for a value that a side cannot store, or this process may not set. It hides its cause from
 // errors.Is: ENOSPC for an extended attribute does not mean that the disk is full.
-type Refusal struct{ Cause error }
+type Refusal struct {
+	Cause error
+	Xattr string // the extended attribute, if Local has refused to change one
+}
 
 func (r Refusal) Error() string { return r.Cause.Error() }
 
 // ErrReplaced refuses a link to a name that no longer has the file that was copied to it.
-var ErrReplaced = Refusal{eggs.E("", eggs.Conflict, "that file was replaced during the copy")}
+var ErrReplaced = Refusal{Cause: eggs.E("", eggs.Conflict, "that file was replaced during the copy")}

@@ -33,7 +33,7 @@ func IsSkipped(name string) bool {
 }
 
 // ErrNamespace refuses an extended attribute that is not portable.
-var ErrNamespace = Refusal{errors.New("EggsFS supports only user.* attributes and ACLs")}
+var ErrNamespace = Refusal{Cause: errors.New("EggsFS supports only user.* attributes and ACLs")}
 
 // XattrName names an extended attribute in a message.
 func XattrName(name string) string {
@@ -59,6 +59,23 @@ func Preserve(ctx context.Context, n Inode, want *Attrs) (Losses, error) {
 	return p.lost, nil
 }
 
+// PreserveOrKeepPrivate is Preserve for an inode that the caller has created, and to which only its owner has access.
+// If it cannot have its owner, its group or its ACL, it keeps its mode. It gets its times only if it has all else, so
+// they show that it is complete. Each loss has a Refusal: a value that the file system rounds is none.
+func PreserveOrKeepPrivate(ctx context.Context, n Inode, want *Attrs) (Losses, error) {
+	p := preserver{n: n, have: *n.Attrs(), want: want, strict: true}
+	if err := p.setOwner(ctx); err != nil {
+		return p.lost, err
+	}
+	if err := p.setXattrs(ctx); err != nil || p.private {
+		return p.lost, err
+	}
+	if p.lost != nil {
+		return p.lost, n.SetModeAndTimes(ctx, want.Mode, time.Time{}, time.Time{})
+	}
+	return nil, n.SetModeAndTimes(ctx, want.Mode, want.Atime, want.Mtime)
+}
+
 // preserver has the steps of Preserve.
 type preserver struct {
 	n         Inode
@@ -67,6 +84,8 @@ type preserver struct {
 	mode      uint32 // the final one
 	groupLost bool
 	lost      Losses
+	strict    bool // for PreserveOrKeepPrivate
+	private   bool // with strict: the owner, the group or the ACL is lost
 }
 
 // restrict leaves access to the owner only, if the owner, the group or the ACL is about to change.
@@ -86,6 +105,10 @@ func (p *preserver) setOwner(ctx context.Context) error {
 	refused := p.n.Chown(ctx, want.UID, want.GID)
 	if _, ok := errors.AsType[Refusal](refused); !ok {
 		return refused
+	}
+	if p.strict {
+		p.private = true
+		return p.lost.note("owner", refused)
 	}
 	if have.UID != want.UID {
 		p.lost.AddValue("owner", fmt.Sprint(want.UID), refused)
@@ -107,6 +130,9 @@ func (p *preserver) setXattrs(ctx context.Context) error {
 			delete(want, name)
 		}
 	}
+	if p.private { // the ACL would set the mode
+		delete(want, acl.Access)
+	}
 	remove := func(name string) error {
 		err := p.n.RemoveXattr(ctx, name)
 		if err != nil && name == acl.Access { // its entries must stay masked
@@ -115,6 +141,9 @@ func (p *preserver) setXattrs(ctx context.Context) error {
 		return p.lost.note("absence of the "+XattrName(name), err)
 	}
 	names := ChangedXattrs(have, want)
+	if p.strict { // none is skipped
+		names = slices.Sorted(maps.Keys(want))
+	}
 	for _, name := range names {
 		if _, there := have[name]; there { // also an old value, which must not stay if the new one is refused
 			if err := remove(name); err != nil {
@@ -130,6 +159,7 @@ func (p *preserver) setXattrs(ctx context.Context) error {
 		err := p.n.SetXattr(ctx, name, value)
 		if err != nil && name == acl.Access {
 			p.mode = WithoutACL(p.mode, value)
+			p.private = p.strict
 		}
 		if err := p.lost.note(XattrName(name), err); err != nil {
 			return err
@@ -215,8 +245,9 @@ func withoutGroup(mode uint32) uint32 {
 
 // Loss is an attribute that a copy of one file lacks.
 type Loss struct {
-	Cause string // the attribute and why it is lost, in words that fit all files
-	Text  string // the same with this file's values
+	Cause   string  // the attribute and why it is lost, in words that fit all files
+	Text    string  // the same with this file's values
+	Refusal Refusal // of the setter, if that is the whole reason
 }
 
 // Losses lists what a copy of one file lacks, and why.
@@ -254,9 +285,11 @@ func (l *Losses) addAltered(what, want, got string) {
 
 // note adds a refusal to the list. It returns other errors.
 func (l *Losses) note(what string, err error) error {
-	if _, refused := errors.AsType[Refusal](err); !refused {
+	r, refused := errors.AsType[Refusal](err)
+	if !refused {
 		return err
 	}
 	l.Add(what, err)
+	(*l)[len(*l)-1].Refusal = r
 	return nil
 }

@@ -22,7 +22,8 @@ type SparseFile struct {
 	hole       bool // the file ends with a hole, which its size does not include yet
 }
 
-func isZeros(b []byte) bool { return b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) }
+// IsZeros reports whether b, which must not be empty, has only zeros.
+func IsZeros(b []byte) bool { return b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) }
 
 func (s *SparseFile) Write(b []byte) (done int, err error) {
 	for done < len(b) && err == nil {
@@ -41,11 +42,11 @@ func (s *SparseFile) Write(b []byte) (done int, err error) {
 // nextRun returns how many bytes at the start of b are to be written together, or to be skipped.
 func (s *SparseFile) nextRun(b []byte) (n int, zeros bool) {
 	if !s.everyBlock {
-		return len(b), len(b) >= minHole && isZeros(b)
+		return len(b), len(b) >= minHole && IsZeros(b)
 	}
 	n = min(len(b), int(holeBlock-s.size%holeBlock))
-	zeros = isZeros(b[:n])
-	for n < len(b) && isZeros(b[n:min(n+holeBlock, len(b))]) == zeros {
+	zeros = IsZeros(b[:n])
+	for n < len(b) && IsZeros(b[n:min(n+holeBlock, len(b))]) == zeros {
 		n = min(n+holeBlock, len(b))
 	}
 	return n, zeros

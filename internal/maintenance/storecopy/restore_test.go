@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"eggsfs/internal/testing/memstore"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testtree"
 	"eggsfs/wire"
 )
 
@@ -297,5 +299,32 @@ func TestRestoreContinuesWithRepairedObjects(t *testing.T) {
 			s.expectNotEmpty(to)
 		}
 		s.expect("restored", s.describe(dir), s.describe(s.job.Root)...)
+	})
+}
+
+// A local tree has all names, also beyond PATH_MAX, with their owners, modes, times and link counts.
+func TestEverythingComesBackLocally(t *testing.T) {
+	needs.Root(t)
+	onSite(t, func(s *site) {
+		s.fillWithEverything()
+		s.copy()
+		to := &target.Local{Path: s.TempDir()}
+		defer to.Close()
+		s.must(Restore(s.Context(), s.job.Options, to))
+		s.expectProblems()
+		root, err := os.OpenRoot(to.Path)
+		require.NoError(s, err)
+		defer root.Close()
+		for p, want := range testtree.List(s, s.c, s.job.Root) {
+			info, err := root.Lstat(path.Clean(p))
+			require.NoError(s, err)
+			got := info.Sys().(*syscall.Stat_t)
+			sameOwner := got.Uid == want.UID && got.Gid == want.GID
+			sameMode := got.Mode&0o7777 == want.Mode || want.Symlink != ""
+			sameFile := info.IsDir() || uint64(got.Nlink) == max(want.Links, 1)
+			if !sameOwner || !sameMode || !sameFile || got.Mtim.Nano() != int64(want.Mtime) {
+				s.Errorf("%q is %+v, want %+v", p, got, want)
+			}
+		}
 	})
 }

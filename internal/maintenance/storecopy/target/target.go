@@ -3,12 +3,12 @@
 package target
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
 	"strings"
 
+	"eggsfs/internal/maintenance/fsnode"
 	"eggsfs/internal/maintenance/storecopy/manifest"
 )
 
@@ -56,14 +56,8 @@ var errNotEmpty = errors.New("the directory is not empty, and has no interrupted
 // pieceBytes is the unit in which content is written, and in which zeros become holes.
 const pieceBytes = 64 << 10
 
-// sparseWriter appends to a file.
-type sparseWriter interface {
-	io.Writer
-	WriteZeros(n int64) error
-}
-
 // fill copies content of about that size to its end.
-func fill(w sparseWriter, content io.Reader, size int64) error {
+func fill(w fsnode.Filler, content io.Reader, size int64) error {
 	buffer := make([]byte, min(size, pieceBytes-1)+1)
 	for {
 		n, readErr := 0, error(nil)
@@ -76,7 +70,7 @@ func fill(w sparseWriter, content io.Reader, size int64) error {
 		switch {
 		case readErr != nil && readErr != io.EOF:
 			return readErr
-		case n == pieceBytes && buffer[0] == 0 && bytes.Equal(buffer[1:], buffer[:n-1]):
+		case n == pieceBytes && fsnode.IsZeros(buffer):
 			err = w.WriteZeros(pieceBytes)
 		case n > 0:
 			_, err = w.Write(buffer[:n])
