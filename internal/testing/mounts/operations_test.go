@@ -108,6 +108,28 @@ func (w *world) generate() {
 	w.checkSnapshots(w.mounts[0])
 	w.checkKept()
 	w.recordVersions()
+	w.checkCachedPage()
+}
+
+// checkCachedPage changes a file that another mount has cached, and keeps its size. Only the mount can then make the
+// kernel drop the page. Random writes nearly always change the size, which the kernel notices itself.
+func (w *world) checkCachedPage() {
+	reader, writer, p := w.mounts[0], w.mounts[1], path.Join(changeableDir, "cached")
+	open := func(m *mount, flags uint32) *descriptor {
+		d, err := m.open(w.newPID(), w.resolveDir(m, changeableDir), p, flags)
+		w.expect(err, nil)
+		return d
+	}
+	for _, data := range []string{"old", "new"} {
+		d := open(writer, unix.O_WRONLY|unix.O_CREAT)
+		w.expect(writer.write(d, 0, data), nil)
+		w.expect(w.closeOnly(writer, d), nil)
+		d = open(reader, unix.O_RDONLY)
+		got, _, err := reader.read(d)
+		w.expect(err, nil)
+		w.require(got == data, "read %q after a change in place, want %q", got, data)
+		w.expect(w.closeOnly(reader, d), nil)
+	}
 }
 
 // closeRefused closes the changeable files that have lost an exclusive name. The guides promise the error, that the
