@@ -7,7 +7,7 @@ import (
 	"eggsfs/internal/model/share"
 )
 
-// underlying returns the field with the version or stream whose bytes the overlay has at their own offsets, if unchanged.
+// underlying returns the field with the version or stream whose unchanged bytes the overlay has at their own offsets.
 func (o *overlay) underlying() *Base {
 	if m := o.merged; m != nil {
 		return &m.theirs
@@ -32,8 +32,8 @@ func (o *overlay) sharesUnderlying(dir eggs.InodeID) bool {
 	return p != nil && !o.fragmented && share.Worthwhile(dir, p.ID(), size)
 }
 
-// Beside returns client.CreateOptions.Beside for a writer in dir that the file will be sent to. It prefers the underlying content
-// to this mount's uploads, so that all mounts choose the same shard.
+// Beside returns client.CreateOptions.Beside for a writer in dir that the file will be sent to. It prefers the
+// underlying content to this mount's uploads, so that all mounts choose the same shard.
 func (f *File) Beside(dir eggs.InodeID) eggs.InodeID {
 	if f.over == nil {
 		return 0

@@ -38,8 +38,10 @@ func (f *file) catchUp(ctx context.Context, relocked bool) error {
 	if !f.isChangeable() || f.err != nil || s.ended || !s.HasName() || f.isFrozen(false) {
 		return nil
 	}
-	f.locking.wasLocked = f.locking.wasLocked || locked
-	f.locking.overtaken = f.locking.overtaken && (relocked || s.unpublished && f.locking.lockedChange) // local locks publish nothing
+	use := &f.locking
+	use.wasLocked = use.wasLocked || locked
+	hasLockedChanges := s.unpublished && use.lockedChange // local locks publish nothing
+	use.overtaken = use.overtaken && (relocked || hasLockedChanges)
 	newest, err := f.newest(ctx)
 	switch {
 	case newest == nil || newest.ID == f.id || newest.ID.Kind() != eggs.KindFile:
@@ -47,14 +49,14 @@ func (f *file) catchUp(ctx context.Context, relocked bool) error {
 	case !s.unpublished:
 		f.follow(newest, relocked)
 	default:
-		if err = f.rebase(newest, f.locking.lockedChange || relocked); isUnmergeable(err) {
+		if err = f.rebase(newest, use.lockedChange || relocked); isUnmergeable(err) {
 			err = nil // the publish reports it, and keeps the bytes
 		}
 	}
 	if locked && !f.state.unpublished() { // the lock orders its writes, which build on this version
 		f.lease.SetStage(leasing.InPlace)
 	}
-	f.locking.lockedChange = f.locking.lockedChange || locked
+	use.lockedChange = use.lockedChange || locked
 	return err
 }
 

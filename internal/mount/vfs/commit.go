@@ -43,7 +43,7 @@ type versionKind struct {
 	ofLog   bool // it is a log's, even without an append
 }
 
-// commit publishes the content, unless the file has lost its name. by is whose call asks for that, or empty. io is held.
+// commit publishes the content, unless the file has lost its name. by is whose call asks for it, or empty. io is held.
 func (f *file) commit(by requester) error { return f.commitAs(versionKind{}, by) }
 
 // commitAs is every publish of changes. It first waits for the rest of another program's append, since other mounts'

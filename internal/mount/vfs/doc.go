@@ -34,8 +34,8 @@
 //
 // # Change
 //
-// Each change needs free space (space.go) and the write lease, and goes to a spool.File (file.go). A request waits for
-// the lease without the file's lock, which a recall needs (lease.go). Mounts lease ranges of a changeable file
+// Each change needs free space (space.go) and the write lease, and goes to a spool.File (change.go). A request waits
+// for the lease without the file's lock, which a recall needs (lease.go). Mounts lease ranges of a changeable file
 // (lease_changeable.go). A write-once file admits one writer, or any number of replacements (lease_write_once.go). A
 // replacement begins empty, and is first written at offset 0. Among mounts the last one to begin wins, and within a
 // mount the last close (siblings.go).

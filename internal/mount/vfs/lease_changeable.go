@@ -8,8 +8,8 @@ import (
 	"eggsfs/internal/mount/leasing"
 )
 
-// checkRanges is checkLease for a changeable file, whose mounts lease ranges of it. Once the lease covers the access, it
-// brings the content up to date.
+// checkRanges is checkLease for a changeable file, whose mounts lease ranges of it. Once the lease covers the access,
+// it brings the content up to date.
 func (f *file) checkRanges(ctx context.Context, a access) (*writelease.Request, error) {
 	if !f.lease.Exists() && !f.takesLease(a) {
 		return nil, nil

@@ -51,15 +51,17 @@ func (fs *FS) findFile(ctx context.Context, at dentry, known eggs.InodeID, isVer
 	if err != nil || at.inAnchor() || known == 0 {
 		return missing, err
 	}
+	switch found, err := fs.client.Locate(ctx, at.dir, at.name, known, isVersion); {
+	case err != nil || found.Removed:
+		return missing, err
+	case found.Attr != nil:
+		return place{at: dentry{found.Dir, found.Name}, version: found.Attr}, nil
+	}
 	if a, err := fs.findLinked(ctx, at, known, isVersion); a != nil || err != nil {
 		return place{at: homeOf(a, at), version: a}, err
 	}
-	found, err := fs.client.Locate(ctx, at.dir, at.name, known, isVersion)
-	if found.Attr != nil {
-		return place{at: dentry{found.Dir, found.Name}, version: found.Attr}, nil
-	}
-	missing.moved = !found.Removed
-	return missing, err
+	missing.moved = true
+	return missing, nil
 }
 
 // current returns the version that was found, or else the file that has displaced it, or 0.

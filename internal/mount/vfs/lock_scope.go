@@ -95,7 +95,8 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 		tenure := s.fs.client.LeaseTenure(ctx, at.dir) // before the names are read
 		unchecked := s.files(func(f *file) bool {
 			isBeside := f.at.dir == at.dir && f.inode.name != s.locked
-			return isBeside && f.isChangeable() && (tenure == 0 || f.locking.checkedIn.Load() != tenure || !f.pages.Valid())
+			isChecked := tenure != 0 && f.locking.checkedIn.Load() == tenure && f.pages.Valid()
+			return isBeside && f.isChangeable() && !isChecked
 		})
 		targetOf, err := targetsIn(ctx, s.fs, at.dir, len(unchecked))
 		if err != nil {

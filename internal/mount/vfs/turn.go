@@ -19,7 +19,8 @@ func (f *file) takeTurn() {
 	}
 	target := registration.LeaseTarget{Kind: writelease.Turn, Dir: at.dir, Name: at.name, File: f.first}
 	f.commits.turn = f.fs.writeLeases().NewLease(target, nil)
-	_ = f.commits.turn.Acquire(f.fs.ctx, writelease.Whole(writelease.Write)) // the link's condition keeps the publish correct
+	// After an error, the link's condition keeps the publish correct.
+	_ = f.commits.turn.Acquire(f.fs.ctx, writelease.Whole(writelease.Write))
 }
 
 func (f *file) endTurn() {
