@@ -65,8 +65,11 @@ func (l *Local) claim(ctx context.Context) (err error) {
 			return os.NewSyscallError("removexattr "+name, r.Cause)
 		}
 	}
-	drafts, _, err := l.root.Mkdir(ctx, l.marker, &fsnode.Attrs{})
+	drafts, created, err := l.root.Mkdir(ctx, l.marker, &fsnode.Attrs{})
 	l.drafts, _ = drafts.(*fsnode.Local)
+	if err == nil && !created && !l.resumed { // somebody has made it before the directory became private
+		return errNotEmpty
+	}
 	return err
 }
 
