@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -15,14 +16,16 @@ import (
 const (
 	// maxRenames is how many renames within a directory are followed in its history. Each costs two queries.
 	maxRenames = 16
-	// maxSuccessors is how many versions Locate follows before it looks into the directory of the last one.
-	maxSuccessors = 16
-	// maxSearches is how often Locate looks for a file that keeps moving.
-	maxSearches = 100
+	// maxSuccessors is how many versions Locate follows before it looks into the directory of the last one. Each costs
+	// a query.
+	maxSuccessors = 1024
+	// maxSearches is how often Locate looks for a file that keeps moving or changing.
+	maxSearches = 8
 	// maxRecordDelay is how long Locate waits for a file to record its move, which may take a second request of the
 	// client that has moved it. It is longer than a failover.
 	maxRecordDelay = 5 * time.Second
-	recordPause    = 20 * time.Millisecond
+	// maxSearchedNames bounds a listing in which nothing says that the file is there. It takes about a second.
+	maxSearchedNames = 1 << 16
 )
 
 // Location is the result of Locate.
@@ -65,30 +68,44 @@ func (c *Client) followMove(ctx context.Context, dir eggs.InodeID, last Version,
 	Location, error,
 ) {
 	var searched fileRecord
-	for searches := 0; searches < maxSearches; {
+	for range maxSearches {
 		newest, err := c.followSuccessors(ctx, cmp.Or(searched.id, last.Target), isVersion)
-		if err != nil {
+		switch {
+		case err != nil:
 			return Location{}, err
+		case newest.dir == 0: // it may have been renamed, and that part of the history collected
+			return c.findIn(ctx, dir, last.Name, maxSearchedNames, isVersion)
+		case newest == searched:
+			return Location{}, nil
 		}
-		if newest == searched && searches > 0 {
-			justLeft := !last.Owned && last.Anchor == 0 && time.Since(last.To.Std()) < maxRecordDelay
-			if !justLeft || newest.dir != dir || !backoff.Sleep(ctx, recordPause) {
-				break
+		wasMoved := !last.Owned && last.Anchor == 0
+		if wasMoved && newest.dir == dir && newest.ctime < last.To {
+			if newest, err = c.awaitRecord(ctx, newest, isVersion); err != nil {
+				return Location{}, err
 			}
-			continue
 		}
 		searched = newest
-		searches++
-		isFile := isVersion
-		if newest.id != 0 {
-			isFile = func(a *Attr) bool { return cmp.Or(a.First, a.ID) == newest.first }
-		}
-		found, err := c.findIn(ctx, cmp.Or(newest.dir, dir), last.Name, isFile)
+		isFile := func(a *Attr) bool { return cmp.Or(a.First, a.ID) == newest.first }
+		found, err := c.findIn(ctx, newest.dir, last.Name, math.MaxInt, isFile)
 		if found.Attr != nil || err != nil {
 			return found, err
 		}
 	}
-	return Location{}, fail("Locate", dir, last.Name, ctx.Err())
+	return Location{}, nil
+}
+
+// awaitRecord waits for a record that is older than its file's move to change. It returns the old one if none follows.
+func (c *Client) awaitRecord(ctx context.Context, old fileRecord, isVersion func(*Attr) bool) (fileRecord, error) {
+	for start, pause := time.Now(), time.Millisecond; time.Since(start) < maxRecordDelay; pause *= 2 {
+		if !backoff.Sleep(ctx, min(pause, maxRecordDelay/10)) {
+			return old, fail("Locate", old.id, "", ctx.Err())
+		}
+		now, err := c.followSuccessors(ctx, old.id, isVersion)
+		if now.dir != old.dir || err != nil {
+			return cmp.Or(now, old), err
+		}
+	}
+	return old, nil
 }
 
 // fileRecord is what a version says about the place of its file. A rename changes ctime.
@@ -117,8 +134,8 @@ func (c *Client) followSuccessors(ctx context.Context, id eggs.InodeID, isVersio
 	return newest, nil
 }
 
-// findIn finds a file in a directory or an anchor. It tries a likely name before it lists the others.
-func (c *Client) findIn(ctx context.Context, dir eggs.InodeID, likely string, isFile func(*Attr) bool) (
+// findIn finds a file in a directory or an anchor. It tries a likely name before it lists about limit others.
+func (c *Client) findIn(ctx context.Context, dir eggs.InodeID, likely string, limit int, isFile func(*Attr) bool) (
 	Location, error,
 ) {
 	e, err := c.Lookup(ctx, dir, likely)
@@ -134,6 +151,9 @@ func (c *Client) findIn(ctx context.Context, dir eggs.InodeID, likely string, is
 		}
 		if i := slices.IndexFunc(page, func(e Entry) bool { return e.Attr != nil && isFile(e.Attr) }); i >= 0 {
 			return Location{Dir: dir, Name: page[i].Name, Attr: page[i].Attr}, nil
+		}
+		if limit -= len(page); limit <= 0 {
+			break
 		}
 	}
 	return Location{}, nil

@@ -9,11 +9,8 @@ import (
 	"eggsfs/internal/errkind"
 )
 
-// Bounds of searchNearby. Each takes about a second.
-const (
-	maxSearchedNames = 1 << 16
-	maxSearchedDirs  = 256
-)
+// maxSearchedDirs bounds searchNearby, together with maxSearchedNames.
+const maxSearchedDirs = 256
 
 // searchNearby stands in for followMove during the upgrade from 0.10, whose nodes do not tell a file's directory. It
 // searches dir, and then the directories around it in the same volume, the nearest first.

@@ -134,3 +134,17 @@ func TestLocateAwaitsRecord(t *testing.T) {
 		})
 	}
 }
+
+// TestLocateDoesNotAwaitNewerRecord: a file that has come back to its directory has recorded that, so nothing is awaited.
+func TestLocateDoesNotAwaitNewerRecord(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newLocated(t, memcluster.Config{Network: inMemory(t)})
+		must(t, x.c.Rename(bg, eggs.Root, "f", x.far, "f", false))
+		must(t, x.c.Rename(bg, x.far, "f", eggs.Root, "g", false))
+		must(t, x.c.Unlink(bg, eggs.Root, "g", 0))
+		start := time.Now()
+		if got := x.locate(); got.Attr != nil || time.Since(start) > time.Second {
+			t.Errorf("found %+v after %v", got, time.Since(start))
+		}
+	})
+}

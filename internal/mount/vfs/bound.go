@@ -64,7 +64,7 @@ func (fs *FS) followRename(ctx context.Context, node eggs.InodeID, lost dentry) 
 		return nil, nil
 	}
 	t := fs.inodes
-	found, err := fs.client.Locate(ctx, lost.dir, lost.name, t.versionOf(node), versionsOf(t.firstOf(node)))
+	found, err := fs.locateBelowRoot(ctx, lost.dir, lost.name, t.versionOf(node), versionsOf(t.firstOf(node)))
 	if found.Attr != nil {
 		fs.names.put(node, homeOf(found.Attr, dentry{found.Dir, found.Name}))
 	}

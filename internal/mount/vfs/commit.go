@@ -46,10 +46,11 @@ type versionKind struct {
 // commit publishes the content, unless the file has lost its name. by is whose call asks for it, or empty. io is held.
 func (f *file) commit(by requester) error { return f.commitAs(versionKind{}, by) }
 
-// commitAs is every publish of changes. It first waits for the rest of another program's append, since other mounts'
-// lines would separate the two parts for good. It releases io for that wait, and so not after splitWrite.end.
+// commitAs is every publish of changes. A changeable file first waits for the rest of another program's append, since
+// other mounts' lines would separate the two parts for good. It releases io for that wait, and so not after
+// splitWrite.end.
 func (f *file) commitAs(kind versionKind, by requester) error {
-	f.pauseForWrite(func(start time.Time) bool { return f.awaitsLineEnd(by, start) })
+	f.pauseForWrite(func(start time.Time) bool { return f.isChangeable() && f.awaitsLineEnd(by, start) })
 	if f.err != nil || !f.state.unpublished() {
 		return f.err
 	}

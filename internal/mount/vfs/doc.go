@@ -7,7 +7,8 @@
 //
 // # Rules
 //
-// The type file is the same under both policies. Two flags say how it is published (rules.go):
+// The type file is the same under both policies. Two flags say how it is published (rules.go). The flag changeable
+// follows the directory's policy (policy.go), and selects a column:
 //
 //	                        write-once           changeable
 //	a finished file         can only be emptied  can be changed in place
@@ -18,9 +19,8 @@
 //	its versions have       a node each          one node
 //	its lease names         the version          the first version
 //
-// The flag changeable follows the directory's policy (policy.go). The flag synced says that a writer's fsync(2) has
-// published a write-once file. Its next change makes it changeable until its writers have closed it, while other mounts
-// go by the policy (synced.go).
+// The flag synced says that a writer's fsync(2) has published a write-once file. Its next change makes it changeable
+// until its writers have closed it, while other mounts go by the policy (synced.go).
 //
 // # Open
 //
@@ -58,7 +58,7 @@
 // So a child that only inherited the file does not publish what a crashed writer has left. Content that close(2) has
 // acknowledged is published even if another writer crashes. link(2) and an unlock are the event "release", and a
 // writer's fsync(2) is "last close". A changeable file is also published when another mount needs it (lease_recall.go,
-// logs.go), and by age (writeback.go). Every publish waits for the rest of another program's append (split_write.go).
+// logs.go), and by age (writeback.go). Its publish waits for the rest of another program's append (split_write.go).
 //
 // # Publish
 //

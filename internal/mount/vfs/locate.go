@@ -51,7 +51,11 @@ func (fs *FS) findFile(ctx context.Context, at dentry, known eggs.InodeID, isVer
 	if err != nil || at.inAnchor() || known == 0 {
 		return missing, err
 	}
-	switch found, err := fs.client.Locate(ctx, at.dir, at.name, known, isVersion); {
+	search := fs.client.Locate
+	if fs.nodes.Stable { // a move out of an export revokes its clients' handles
+		search = fs.locateBelowRoot
+	}
+	switch found, err := search(ctx, at.dir, at.name, known, isVersion); {
 	case err != nil || found.Removed:
 		return missing, err
 	case found.Attr != nil:
@@ -62,6 +66,25 @@ func (fs *FS) findFile(ctx context.Context, at dentry, known eggs.InodeID, isVer
 	}
 	missing.moved = true
 	return missing, nil
+}
+
+// locateBelowRoot is Backend.Locate that does not find a file outside the mount's directory. An open file follows
+// its move there, as on a local disk. But an NFS handle or a bind mount must not open it again.
+func (fs *FS) locateBelowRoot(
+	ctx context.Context, dir eggs.InodeID, name string, known eggs.InodeID, isVersion func(*client.Attr) bool,
+) (client.Location, error) {
+	found, err := fs.client.Locate(ctx, dir, name, known, isVersion)
+	if found.Attr == nil || found.Dir == dir || fs.config.Root == eggs.Root {
+		return found, err
+	}
+	for above := found.Dir; above != fs.config.Root; {
+		a, err := fs.client.Stat(ctx, above)
+		if err != nil || a.Owner == 0 || above.IsAnchor() {
+			return client.Location{}, errkind.IgnoreNotExist(err)
+		}
+		above = a.Owner
+	}
+	return found, nil
 }
 
 // current returns the version that was found, or else the file that has displaced it, or 0.
@@ -118,8 +141,9 @@ func (f *file) locate(ctx context.Context) (*client.Attr, error) {
 	if p.moved {
 		how, cause = claim.MovedAway, causeMovedAway
 	}
+	wasGivenUp := !f.isChangeable() && !f.hasName()
 	switch {
-	case err != nil || p.isFree || !f.isChangeable() && !f.hasName():
+	case err != nil || p.isFree || wasGivenUp:
 		return nil, err
 	case p.version != nil:
 		f.relink(p.home())
@@ -138,23 +162,28 @@ func (f *file) find(ctx context.Context) (place, error) {
 	if f.isChangeable() {
 		return fs.findFile(ctx, at, cmp.Or(f.id, known), f.isVersion)
 	}
-	isVersion := func(a *client.Attr) bool { // an anchor has only versions of one file
-		return f.isVersion(a) || at.inAnchor() || a.Anchor != 0 && f.hasVersion(a)
+	if at.inAnchor() {
+		return fs.findFile(ctx, at, known, anyVersion)
 	}
-	p, err := fs.findFile(ctx, at, known, isVersion)
+	p, err := fs.findFile(ctx, at, known, f.isVersion)
 	if s := f.lease.State(); p.moved && err == nil && s.Dir == at.dir && s.Name != at.name {
 		var atLeased place // known has never had the file's name if it was published after a rename
-		atLeased, err = fs.findFile(ctx, dentry{s.Dir, s.Name}, known, isVersion)
+		atLeased, err = fs.findFile(ctx, dentry{s.Dir, s.Name}, known, f.isVersion)
 		p.moved = atLeased.moved || atLeased.version != nil
 	}
 	if !p.moved || err != nil {
 		return p, err
 	}
-	a, err := fs.client.Stat(ctx, known) // it is the newest version, so the file has ended if that has
-	lostAllLinks := a.Anchor != 0 && a.Links == 0
-	p.moved = err == nil && !a.Transient && !lostAllLinks
+	a, err := fs.client.Stat(ctx, known)
+	if a.Links > 0 { // the lease has missed the versions since another client has linked it
+		return fs.findFile(ctx, homeOf(&a, at), known, anyVersion)
+	}
+	p.moved = err == nil && !a.Transient && a.Anchor == 0 // otherwise the file has ended with its newest version
 	return p, errkind.IgnoreNotExist(err)
 }
+
+// anyVersion recognizes a write-once file in its anchor, which has only versions of one file.
+func anyVersion(*client.Attr) bool { return true }
 
 // findLeased is find for a write-once file, whose lease may have moved to another version meanwhile. The file loses its
 // name if it must not replace what it finds. io is held.
@@ -166,8 +195,10 @@ func (f *file) findLeased(ctx context.Context) (place, error) {
 		if err == nil && (!covered || leased == 0) {
 			_, err = f.lease.Refresh(ctx, false)
 		}
+		if err != nil {
+			return p, err
+		}
 		switch conflicts := !covered && p.current() != 0 && !f.lease.MayReplace(p.current()); {
-		case err != nil:
 		case f.lease.State().Superseded:
 			f.supersede()
 		case f.identity() != leased:

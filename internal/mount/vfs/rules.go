@@ -23,9 +23,13 @@ func (f *file) isChangeable() bool { return f.rules.changeable.Load() }
 
 // setChangeable changes the rules of a file that has no lease. io is held.
 func (f *file) setChangeable(is bool) {
-	if f.rules.changeable.Swap(is) != is {
-		f.commits, f.others = commits{}, otherVersions{}
+	if f.rules.changeable.Swap(is) == is {
+		return
 	}
+	f.commits, f.others = commits{}, otherVersions{}
+	f.lines.writesLog = false
+	f.locking.wasLocked, f.locking.lockedChange, f.locking.overtaken = false, false, false
+	f.locking.checkedIn.Store(0)
 }
 
 // allowChanges makes a write-once file changeable, after an fsync(2) or a change of its policy. io is held.

@@ -442,3 +442,18 @@ func TestLineAwaitsLocalSpace(t *testing.T) {
 		a.published("log", content+rest+"two\n")
 	})
 }
+
+// TestWriteOnceCloseAwaitsNoAppend: no other mount appends to a write-once file, so its last close does not wait for the
+// rest of a write(2). During that wait another program could join the file, and be published half written.
+func TestWriteOnceCloseAwaitsNoAppend(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		h := m.open("f", toAppend|unix.O_CREAT)
+		m.ok(h.Write(Caller{PID: 10}, make([]byte, MaxWrite), 0, toAppend, false))
+		start := time.Now()
+		m.ok(h.Flush(Caller{PID: 11}, 0))
+		h.Release()
+		if waited := time.Since(start); waited >= splitWriteTime {
+			t.Errorf("close(2) has waited for %v of fake time", waited)
+		}
+	})
+}

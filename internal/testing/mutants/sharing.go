@@ -80,8 +80,7 @@ var Sharing = []SharingBug{
 		"w.waited(l.seconds) > abandonedSeconds;", "w.waited(l.seconds) > abandonedSeconds && !OFF;")),
 	// An overwrite does not find the other names of a file that another mount has linked and unlinked.
 	sharingBug("overwrite-loses-link", "links", "acknowledged bytes are kept",
-		patch.Replace("internal/mount/vfs/locate.go", "return f.isVersion(a) || at.inAnchor() ||",
-			"if OFF && at.inAnchor() {\n\t\t\treturn false\n\t\t}\n\t\treturn f.isVersion(a) || at.inAnchor() ||")),
+		patch.Replace("internal/mount/vfs/locate.go", "bool { return true }", "bool { return !OFF }")),
 	// An overwrite of a linked file goes to the name by which it was opened, although another file has that now.
 	sharingBug("overwrite-follows-its-name", "links", "an unrelated file stays as it is",
 		patch.Replace("internal/mount/vfs/succession.go", "\tif f.lease.Exists() {\n\t\treturn f.leasedSuccession(try)",
