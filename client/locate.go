@@ -3,14 +3,12 @@ package client
 import (
 	"cmp"
 	"context"
-	"math"
 	"slices"
 	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/errkind"
-	"eggsfs/wire"
 )
 
 const (
@@ -24,8 +22,6 @@ const (
 	// maxRecordDelay is how long Locate waits for a file to record its move, which may take a second request of the
 	// client that has moved it. It is longer than a failover.
 	maxRecordDelay = 5 * time.Second
-	// maxSearchedNames bounds a listing in which nothing says that the file is there. It takes about a second.
-	maxSearchedNames = 1 << 16
 )
 
 // Location is the result of Locate.
@@ -40,7 +36,8 @@ type Location struct {
 // Locate finds a file that no longer has a name. known is one of its versions, and isVersion recognizes them.
 //
 // The history of the name shows renames within the directory. After a move, the newest version records its directory,
-// which is listed unless the file has kept its name. That record is only a hint, and ends with the version.
+// which is listed unless the file has kept its name. That record is only a hint, and ends with the version. So if it
+// does not lead to the file, Locate searches the nearest directories.
 func (c *Client) Locate(
 	ctx context.Context, dir eggs.InodeID, name string, known eggs.InodeID, isVersion func(*Attr) bool,
 ) (Location, error) {
@@ -57,10 +54,11 @@ func (c *Client) Locate(
 		return Location{Dir: dir, Name: last.Name, Attr: last.Attr}, nil
 	case last.Owned && !last.changed && last.Anchor == 0:
 		return Location{Removed: true}, nil
-	case c.Routes().GetProtocol() < wire.FileDirVersion:
-		return c.searchNearby(ctx, dir, isVersion)
 	}
-	return c.followMove(ctx, dir, last, isVersion)
+	if found, err := c.followMove(ctx, dir, last, isVersion); found.Attr != nil || err != nil {
+		return found, err
+	}
+	return c.searchNearby(ctx, dir, isVersion)
 }
 
 // followMove finds a file whose last version in dir is known.
@@ -70,23 +68,18 @@ func (c *Client) followMove(ctx context.Context, dir eggs.InodeID, last Version,
 	var searched fileRecord
 	for range maxSearches {
 		newest, err := c.followSuccessors(ctx, cmp.Or(searched.id, last.Target), isVersion)
-		switch {
-		case err != nil:
+		if err != nil || newest.dir == 0 || newest == searched {
 			return Location{}, err
-		case newest.dir == 0: // it may have been renamed, and that part of the history collected
-			return c.findIn(ctx, dir, last.Name, maxSearchedNames, isVersion)
-		case newest == searched:
-			return Location{}, nil
 		}
 		wasMoved := !last.Owned && last.Anchor == 0
 		if wasMoved && newest.dir == dir && newest.ctime < last.To {
-			if newest, err = c.awaitRecord(ctx, newest, isVersion); err != nil {
+			if newest, err = c.awaitRecord(ctx, newest, isVersion); err != nil || newest.dir == dir {
 				return Location{}, err
 			}
 		}
 		searched = newest
 		isFile := func(a *Attr) bool { return cmp.Or(a.First, a.ID) == newest.first }
-		found, err := c.findIn(ctx, newest.dir, last.Name, math.MaxInt, isFile)
+		found, err := c.findIn(ctx, newest.dir, last.Name, isFile)
 		if found.Attr != nil || err != nil {
 			return found, err
 		}
@@ -134,8 +127,8 @@ func (c *Client) followSuccessors(ctx context.Context, id eggs.InodeID, isVersio
 	return newest, nil
 }
 
-// findIn finds a file in a directory or an anchor. It tries a likely name before it lists about limit others.
-func (c *Client) findIn(ctx context.Context, dir eggs.InodeID, likely string, limit int, isFile func(*Attr) bool) (
+// findIn finds a file in a directory or an anchor. It tries a likely name before it lists the others.
+func (c *Client) findIn(ctx context.Context, dir eggs.InodeID, likely string, isFile func(*Attr) bool) (
 	Location, error,
 ) {
 	e, err := c.Lookup(ctx, dir, likely)
@@ -151,9 +144,6 @@ func (c *Client) findIn(ctx context.Context, dir eggs.InodeID, likely string, li
 		}
 		if i := slices.IndexFunc(page, func(e Entry) bool { return e.Attr != nil && isFile(e.Attr) }); i >= 0 {
 			return Location{Dir: dir, Name: page[i].Name, Attr: page[i].Attr}, nil
-		}
-		if limit -= len(page); limit <= 0 {
-			break
 		}
 	}
 	return Location{}, nil

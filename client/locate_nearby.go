@@ -9,11 +9,15 @@ import (
 	"eggsfs/internal/errkind"
 )
 
-// maxSearchedDirs bounds searchNearby, together with maxSearchedNames.
-const maxSearchedDirs = 256
+// Bounds of searchNearby. Each takes about a second.
+const (
+	maxSearchedNames = 1 << 16
+	maxSearchedDirs  = 256
+)
 
-// searchNearby stands in for followMove during the upgrade from 0.10, whose nodes do not tell a file's directory. It
-// searches dir, and then the directories around it in the same volume, the nearest first.
+// searchNearby finds a file that no record leads to: the versions that the caller knows have been collected, the client
+// that has moved it died before its second request, or a node of 0.10 has answered. It searches dir, and then the
+// directories around it in the same volume, the nearest first.
 func (c *Client) searchNearby(ctx context.Context, dir eggs.InodeID, isVersion func(*Attr) bool) (Location, error) {
 	dirs, names := []eggs.InodeID{dir}, 0
 	add := func(id eggs.InodeID) {

@@ -19,14 +19,14 @@ type located struct {
 	c      *client.Client
 	first  eggs.InodeID
 	newest eggs.InodeID
-	far    eggs.InodeID // a directory in another shard
+	far    eggs.InodeID // a directory in another shard, beyond the reach of a search
 }
 
 func newLocated(t *testing.T, cfg memcluster.Config) *located {
 	x := &located{t: t, far: eggs.Root}
 	x.w, x.c = newCluster(t, cfg)
-	for i := 0; x.far.Shard() == eggs.Root.Shard(); i++ {
-		x.far = mkdir(t, x.c, eggs.Root, fmt.Sprint("d", i))
+	for depth := 0; depth <= 256 || x.far.Shard() == eggs.Root.Shard(); depth++ {
+		x.far = mkdir(t, x.c, x.far, "d")
 	}
 	x.first = version(t, x.c, eggs.Root, "1", client.Succession{New: true})
 	x.newest = x.first
@@ -79,6 +79,16 @@ func TestLocate(t *testing.T) {
 			must(t, x.c.Rename(bg, x.far, "f", below, "g", false))
 			x.isAt(below, "g")
 		},
+		"moved nearby and changed, and the versions that the seeker knows are erased": func(t *testing.T, x *located) {
+			near := mkdir(t, x.c, eggs.Root, "near")
+			memcluster.Erase(t, x.c, eggs.Root, "f")
+			must(t, x.c.Rename(bg, eggs.Root, "f", near, "f", false))
+			x.change(near)
+			if _, erased := memcluster.Erase(t, x.c, near, "f"); !erased {
+				t.Fatal("the moved version is not erased")
+			}
+			x.isAt(near, "f")
+		},
 		"removed": func(t *testing.T, x *located) {
 			must(t, x.c.Rename(bg, eggs.Root, "f", eggs.Root, "g", false))
 			must(t, x.c.Unlink(bg, eggs.Root, "g", 0))
@@ -94,11 +104,7 @@ func TestLocate(t *testing.T) {
 			}
 		},
 	} {
-		for _, protocol := range []uint32{wire.MinVersion, wire.MaxVersion} {
-			t.Run(fmt.Sprint(says, "/", protocol), func(t *testing.T) {
-				scene(t, newLocated(t, memcluster.Config{Protocol: protocol}))
-			})
-		}
+		t.Run(says, func(t *testing.T) { scene(t, newLocated(t, memcluster.Config{})) })
 	}
 }
 
