@@ -73,14 +73,22 @@ func (f *file) authorize(ctx context.Context, a access) error {
 			q.UID, q.ReadOnly = a.by.UID, a.kind == accessRead && !a.by.h.mayWrite()
 			err = f.acquire(ctx, *q, a)
 		}
-		if err != nil {
+		switch {
+		case err != nil && !f.hasLeft(ctx, s.at.dir, err):
 			return f.accessError(ctx, a, err)
-		}
-		if q == nil {
-			break
+		case err == nil && q == nil:
+			return nil
 		}
 	}
 	return nil
+}
+
+// hasLeft reports whether a lease has failed because its directory is removed, and the file had been moved out of that.
+// The file then has its new name. io is held.
+func (f *file) hasLeft(ctx context.Context, dir eggs.InodeID, failure error) bool {
+	kind := eggs.KindOf(failure)
+	mayBeRemoved := (kind == eggs.ReadOnly || kind == eggs.NotExist) && !errors.Is(failure, registration.ErrRefused)
+	return mayBeRemoved && f.err == nil && f.followName(ctx) == nil && f.hasName() && f.info().at.dir != dir
 }
 
 // checkLease returns the request that an access still needs, or nil. io is held, and may be released meanwhile.

@@ -95,6 +95,24 @@ func TestLockSurvivesMoveElsewhere(t *testing.T) {
 	})
 }
 
+// TestLockOfOverwriteFollowsMove: the lock of an unpublished overwrite follows the file that it will replace, also if
+// the move ignores locks, as "eggs mv" does.
+func TestLockOfOverwriteFollowsMove(t *testing.T) {
+	runMounts(t, false, func(a, b *lockMount) {
+		dir, err := b.Mkdir(Caller{}, eggs.Root, "dir", 0o755)
+		b.ok(err)
+		b.put("f", "x")
+		a.tryLock(a.open("f", toCopy), flock(1, true), nil)
+		b.ok(b.api.Rename(b.ctx, eggs.Root, "f", dir.ID, "f", false))
+		a.Poll()
+		e, err := b.Lookup(b.ctx, Caller{}, dir.ID, "f")
+		b.ok(err)
+		moved, err := b.openFound(dentry{dir.ID, "f"}, e, unix.O_RDONLY)
+		b.ok(err)
+		b.tryLock(moved, flock(1, true), syscall.EAGAIN)
+	})
+}
+
 // TestMoveIgnoresLocks: the move of an unlocked file waited for the eviction of an unreachable mount that had the
 // delegation for its directory's locks.
 func TestMoveIgnoresLocks(t *testing.T) {
