@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -174,12 +175,27 @@ func (f *file) find(ctx context.Context) (place, error) {
 	if !p.moved || err != nil {
 		return p, err
 	}
-	a, err := fs.client.Stat(ctx, known)
+	a, err := f.statLinked(ctx, at, known)
 	if a.Links > 0 { // the lease has missed the versions since another client has linked it
 		return fs.findFile(ctx, homeOf(&a, at), known, anyVersion)
 	}
 	p.moved = err == nil && !a.Transient && a.Anchor == 0 // otherwise the file has ended with its newest version
 	return p, errkind.IgnoreNotExist(err)
+}
+
+// statLinked returns the version of a write-once file that was linked under a name, or else known. The linked version
+// is the newer one if its writer has continued it after an fsync(2). io is held.
+func (f *file) statLinked(ctx context.Context, at dentry, known eggs.InodeID) (client.Attr, error) {
+	versions, err := f.fs.client.Versions(ctx, at.dir, at.name)
+	if err := errkind.IgnoreNotExist(err); err != nil {
+		return client.Attr{}, err
+	}
+	for _, v := range slices.Backward(versions) {
+		if v.Attr != nil && v.Attr.Links > 0 && f.isVersion(v.Attr) {
+			return *v.Attr, nil
+		}
+	}
+	return f.fs.client.Stat(ctx, known)
 }
 
 // anyVersion recognizes a write-once file in its anchor, which has only versions of one file.

@@ -268,20 +268,26 @@ func TestLosersFsyncIsDurable(t *testing.T) {
 
 // TestOverwriteFollowsLinkOfContinuedFile: the version that gets the link is newer than the one that was opened.
 func TestOverwriteFollowsLinkOfContinuedFile(t *testing.T) {
-	runTwo(t, false, func(a, b *testFS) {
-		w := a.open("f", unix.O_WRONLY)
-		a.writeAt(w, 0, "one ")
-		a.ok(w.Fsync())
-		h := b.startCopy("f", "new")
-		a.writeAt(w, 4, "two")
-		_, err := a.Link(Caller{}, w.node, eggs.Root, "g")
-		a.ok(err)
-		a.closeFile(w)
-		b.closeFile(h)
-		for _, name := range []string{"f", "g"} {
-			a.reads(a.open(name, unix.O_RDONLY), "new")
-		}
-	})
+	for _, isReplacedAgain := range []bool{false, true} {
+		runTwo(t, false, func(a, b *testFS) {
+			w := a.open("f", unix.O_WRONLY)
+			a.writeAt(w, 0, "one ")
+			a.ok(w.Fsync())
+			h := b.open("f", unix.O_WRONLY|unix.O_TRUNC)
+			a.writeAt(w, 4, "two")
+			_, err := a.Link(Caller{}, w.node, eggs.Root, "g")
+			a.ok(err)
+			a.closeFile(w)
+			if isReplacedAgain {
+				a.closeFile(a.startCopy("f", "meanwhile"))
+			}
+			b.writeAt(h, 0, "new")
+			b.closeFile(h)
+			for _, name := range []string{"f", "g"} {
+				a.reads(a.open(name, unix.O_RDONLY), "new")
+			}
+		})
+	}
 }
 
 // TestIdleWriterOutlastsRename: the rename of an unpublished file takes effect at its close, so a program can still
