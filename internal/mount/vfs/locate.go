@@ -123,7 +123,7 @@ func (f *file) isVersion(a *client.Attr) bool {
 		return nodeOf(a) == id
 	}
 	continuesBase := a.First != 0 && a.First == nodeOf(&f.base)
-	return a.ID == id || continuesBase || f.publishedByThisMount(a.ID)
+	return a.ID == id || continuesBase || f.publishedByThisMount(a.ID) || f.publishedByThisMount(a.First)
 }
 
 // locate returns the file's current version in the cluster, or nil. It follows other clients' renames, and makes the

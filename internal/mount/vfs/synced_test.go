@@ -290,6 +290,28 @@ func TestOverwriteFollowsLinkOfContinuedFile(t *testing.T) {
 	}
 }
 
+// TestOverwriteLosesToSyncedOnes: that fails no call, after others have continued and replaced the file on both mounts.
+func TestOverwriteLosesToSyncedOnes(t *testing.T) {
+	runTwo(t, false, func(a, b *testFS) {
+		w := a.open("f", unix.O_WRONLY)
+		a.writeAt(w, 0, "one ")
+		a.ok(w.Fsync())
+		loser := b.open("f", unix.O_RDWR)
+		near := b.startCopy("f", "near")
+		a.writeAt(w, 4, "two")
+		a.closeFile(w)
+		b.truncateTo(loser, 0)
+		b.ok(near.Fsync())
+		b.writeAt(loser, 0, "loser")
+		b.writeAt(near, 4, " again")
+		b.closeFile(near)
+		a.closeFile(a.startCopy("f", "far"))
+		b.ok(loser.Fsync())
+		b.closeFile(loser)
+		a.reads(a.open("f", unix.O_RDONLY), "far")
+	})
+}
+
 // TestIdleWriterOutlastsRename: the rename of an unpublished file takes effect at its close, so a program can still
 // open the old file after rename(2) has returned. On a local disk it would have the new one.
 func TestIdleWriterOutlastsRename(t *testing.T) {
