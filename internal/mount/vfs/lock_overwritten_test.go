@@ -161,6 +161,22 @@ func TestUnlockSparesOthersCopy(t *testing.T) {
 	}
 }
 
+// TestLateReleaseSparesNextCopy: close(2) returns before the RELEASE that ends its lock, so the program may have begun
+// to overwrite the file again.
+func TestLateReleaseSparesNextCopy(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		m.putElsewhere("f", "old")
+		lock := m.startCopy("f", "first")
+		m.tryLock(lock, flock(1, true), nil)
+		m.ok(lock.Flush(Caller{}, 0))
+		next := m.startCopy("f", "half")
+		lock.Release()
+		m.published("f", "first")
+		m.closeFile(next)
+		m.published("f", "half")
+	})
+}
+
 // TestLockShowsContinuedFile: a file that is written after its fsync(2) keeps its node, so later opens must not find
 // the version that a lock has shown.
 func TestLockShowsContinuedFile(t *testing.T) {

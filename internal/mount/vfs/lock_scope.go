@@ -46,6 +46,13 @@ func (s lockScope) isHeldThrough(h *Handle) bool {
 	return slices.Contains(s.locked.share.handles, h) || s.locked.anyLock(func(x fileLock) bool { return x.by == h })
 }
 
+// followsLock reports whether a handle was opened after the close(2) that has ended the lock. That returns before its
+// RELEASE arrives.
+func (s lockScope) followsLock(h *Handle) bool {
+	holders := s.locked.share.handles
+	return len(holders) > 0 && !slices.ContainsFunc(holders, func(x *Handle) bool { return !x.endedBefore(h) })
+}
+
 // ofHolders returns the scope in which a thread does not use the lock just because it has opened the file.
 func (s lockScope) ofHolders() lockScope {
 	s.threads, s.users = s.holders, map[uint32]bool{}
