@@ -106,6 +106,36 @@ func TestWriteBehind(t *testing.T) {
 	})
 }
 
+// TestBatchSharesRequest: the changes of a batch take one commit, also those that depend on each other.
+func TestBatchSharesRequest(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newWriteBehindTest(t)
+		old, removed := x.put("old"), x.put("removed")
+		x.ok(x.wb.Sync(bg))
+		before := x.w.Count(wire.MethodShard)
+		_, err := x.wb.SetAttr(bg, old, client.SetAttr{Mode: new(uint32(0o600))})
+		x.ok(err)
+		x.ok(x.wb.Rename(bg, x.dir, "old", x.dir, "renamed", false))
+		x.put("old")
+		x.ok(x.wb.Unlink(bg, x.dir, "removed", removed))
+		_, err = x.wb.SetAttr(bg, x.dir, client.SetAttr{Mtime: new(eggs.Time(77))})
+		x.ok(err)
+		x.ok(x.wb.Sync(bg))
+		if n := x.w.Count(wire.MethodShard) - before; n != 1 {
+			t.Errorf("five changes took %d commits", n)
+		}
+		for _, c := range []*client.Client{x.wb, x.other} {
+			wantTree(t, c, x.dir, "old=old\nrenamed=old")
+			file, err := c.Stat(bg, old)
+			x.ok(err)
+			dir, err := c.Stat(bg, x.dir)
+			if x.ok(err); file.Mode != 0o600 || dir.Mtime != 77 {
+				t.Errorf("the file has the mode %o, and the directory the time %d", file.Mode, dir.Mtime)
+			}
+		}
+	})
+}
+
 // TestPendingAttributes: consecutive changes of attributes all take effect, those of a directory after the changes of
 // its entries.
 func TestPendingAttributes(t *testing.T) {

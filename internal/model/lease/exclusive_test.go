@@ -80,6 +80,18 @@ func TestExclusiveLeaseAfterRecall(t *testing.T) {
 	})
 }
 
+// TestExclusiveLeaseBesideExpiredOne: the lease of an idle holder prevents an exclusive one only until it has lapsed.
+func TestExclusiveLeaseBesideExpiredOne(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *testTable) {
+		w.grant(holderA, modelDirs[0], true)
+		w.grant(holderB, modelDirs[0], true)
+		w.exclusive(holderB, false)
+		time.Sleep(Lapse)
+		w.grant(holderB, modelDirs[0], true)
+		w.exclusive(holderB, true)
+	})
+}
+
 // TestChangeOfUnsentFile: the holder of an exclusive lease may have created a file and not sent it yet. A change of the
 // file by its id waits as long as a change of the directory would.
 func TestChangeOfUnsentFile(t *testing.T) {

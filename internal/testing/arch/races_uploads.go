@@ -60,7 +60,7 @@ var uploadRaces = []Race{
 	{
 		"refusal of one of several links in a request", "client", "TestJoinedLinkIsRefused",
 		"each is sent again by itself",
-		cut("client/writebehind_join.go", "if refused {", "if refused && !OFF {"),
+		cut("client/writebehind_join.go", "r == nil || r.refused:", "r == nil || r.refused && !OFF:"),
 	},
 	{
 		"eviction while several links are pending under a lock", "client", "TestFenceOfJoinedLinks",
