@@ -140,6 +140,53 @@ func TestCachedSpanOfMovedBlocks(t *testing.T) {
 	})
 }
 
+// TestCachedSpansOfLargeFile: ranged reads of a file with many spans need no query after the first. When all blocks of
+// two spans have moved, it is read whole, no block is reported, and the cache has the new places.
+func TestCachedSpansOfLargeFile(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w, other := smallSpans(t, memcluster.Config{Nodes: 4, Disks: 4, Network: inMemory(t)})
+		c, want := w.ClientWith(client.Options{Lease: true}), content(1_500_000)
+		id := put(t, other, eggs.Root, "f", want)
+		readRanges := func() (queries int) {
+			before := w.Count(wire.MethodShardQuery)
+			for off := len(want) - 100; off >= 0; off -= 200_000 {
+				r, err := c.Open(bg, id)
+				must(t, err)
+				got := make([]byte, 100)
+				if _, err := r.ReadAt(got, int64(off)); err != nil || !bytes.Equal(got, want[off:off+100]) {
+					t.Fatalf("other bytes at %d: %v", off, err)
+				}
+				r.Close()
+			}
+			finishBackground()
+			return w.Count(wire.MethodShardQuery) - before
+		}
+		readRanges()
+		if n := readRanges(); n != 0 {
+			t.Errorf("reads of cached spans took %d queries", n)
+		}
+
+		spans, _, err := other.BlockSpans(bg, id, 0)
+		must(t, err)
+		for _, s := range spans[1:3] {
+			var old []eggs.DiskID
+			for _, b := range s.Blocks {
+				old = append(old, eggs.DiskID(b.Disk))
+			}
+			rec, err := blocks.New(other).RecoverBlocks(bg, s, []int{0, 1, 2, 3, 4, 5})
+			must(t, err)
+			must(t, blocks.New(other).ReplaceBlocks(bg, s, rec.Blocks, old))
+			rec.Release()
+		}
+		collectAll(t, other)
+		wantContent(t, c, id, want)
+		readRanges()
+		if n, bad := readRanges(), c.Counters().BadBlocks; n != 0 || bad != 0 {
+			t.Errorf("after the move: %d queries, and %d blocks reported", n, bad)
+		}
+	})
+}
+
 // TestCachedSpanOfLostBlocks: a block of a cached span that is really lost is reported.
 func TestCachedSpanOfLostBlocks(t *testing.T) {
 	for _, lost := range []int{1, 3} {

@@ -23,13 +23,13 @@
 //
 // # The span cache
 //
-// With Config.Cache the spans of files that have only one are cached for up to ten minutes, in 24 MiB (span_cache.go).
-// While files are being opened, a lookup at the shard returns the span, too. A request for a span also returns those of
-// the file's neighbors by id, as long as enough of them get used. So most files of a data set are opened without a
-// request of their own, in any order.
+// With Config.Cache the spans of finished files are cached for up to ten minutes, in 24 MiB (span_cache.go). While
+// files are being opened, a lookup at the shard returns the span of a file that has only one. A request for a span also
+// returns those of the file's neighbors by id, as long as enough of them get used. So most files of a data set are
+// opened without a request of their own, in any order.
 //
-// A cached span may name blocks that have moved. A block that fails evicts it, and is reported only after the shard has
-// returned the same span again.
+// A cached span may name blocks that have moved. A block that fails evicts the file's spans, and is reported only after
+// the shard has returned the same span again.
 //
 // # Prefetching
 //

@@ -40,6 +40,8 @@ type Reader struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
+	finished bool // the file is, so the client may cache its spans
+
 	smu      sync.Mutex
 	spans    []*blockio.Span // by offset, not overlapping
 	fetch    chan struct{}
@@ -64,14 +66,15 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (*Reader, error) {
 
 // load finds the size and the first spans of a finished file, in the caches or at its shard.
 func (r *Reader) load(ctx context.Context) error {
-	s := r.c.inline.span(r.id)
-	if s == nil {
-		s = r.c.spans.get(r.id)
-	}
-	if s != nil {
+	r.finished = true
+	if s := r.c.inline.span(r.id); s != nil {
 		if r.size = s.Size; s.Size > 0 {
 			r.cacheSpans([]*blockio.Span{s})
 		}
+		return nil
+	}
+	r.size, r.spans = r.c.spans.get(r.id)
+	if r.size > 0 {
 		return nil
 	}
 	bits := r.c.spans.reserve()
@@ -91,6 +94,7 @@ func (r *Reader) load(ctx context.Context) error {
 	}
 	r.size, r.atime = int64(got.GetSize()), eggs.Time(got.GetAtime())
 	r.cacheSpans(spans)
+	r.c.spans.putSome(r.id, r.size, spans)
 	return nil
 }
 
@@ -311,11 +315,14 @@ func (r *Reader) span(ctx context.Context, off int64) (*blockio.Span, error) {
 	if s := r.cachedSpan(off); s != nil {
 		return s, nil
 	}
-	spans, _, err := r.getSpans(r.fetching.Observe(ctx), &wire.GetSpans{Offset: uint64(off), Length: spanAhead})
+	spans, size, err := r.getSpans(r.fetching.Observe(ctx), &wire.GetSpans{Offset: uint64(off), Length: spanAhead})
 	if err != nil {
 		return nil, err
 	}
 	r.cacheSpans(spans)
+	if r.finished {
+		r.c.spans.putSome(r.id, size, spans)
+	}
 	for _, s := range spans {
 		if s.Offset <= off && off < s.End() {
 			return s, nil
@@ -334,29 +341,26 @@ func (r *Reader) cachedSpan(off int64) *blockio.Span {
 	return nil
 }
 
-// cacheSpans caches spans, replacing those that they overlap.
+// cacheSpans keeps spans for the reader.
 func (r *Reader) cacheSpans(spans []*blockio.Span) {
-	if len(spans) == 0 {
-		return
-	}
-	lo, hi := spans[0].Offset, spans[len(spans)-1].End()
 	r.smu.Lock()
 	defer r.smu.Unlock()
-	if len(r.spans)+len(spans) > capacity.Of(maxCachedSpans) {
-		r.spans = nil
+	r.spans = withSpans(r.spans, spans)
+}
+
+// withSpans returns a list in which fresh spans replace the known ones in their range. It drops all known ones if there
+// would be too many. It changes neither argument.
+func withSpans(known, fresh []*blockio.Span) []*blockio.Span {
+	if len(fresh) == 0 {
+		return known
 	}
-	out := make([]*blockio.Span, 0, len(r.spans)+len(spans))
-	i := 0
-	for ; i < len(r.spans) && r.spans[i].End() <= lo; i++ {
-		out = append(out, r.spans[i])
+	if len(known)+len(fresh) > capacity.Of(maxCachedSpans) {
+		known = nil
 	}
-	out = append(out, spans...)
-	for ; i < len(r.spans); i++ {
-		if r.spans[i].Offset >= hi {
-			out = append(out, r.spans[i])
-		}
-	}
-	r.spans = out
+	from, to := fresh[0].Offset, fresh[len(fresh)-1].End()
+	before := sort.Search(len(known), func(i int) bool { return known[i].End() > from })
+	after := sort.Search(len(known), func(i int) bool { return known[i].Offset >= to })
+	return slices.Concat(known[:before], fresh, known[after:])
 }
 
 // spanOwner is a reader as a blockio.SpanOwner. It is a separate type to keep these methods off the public Reader.

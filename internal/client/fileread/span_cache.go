@@ -14,7 +14,8 @@ import (
 const (
 	generationBytes = 12 << 20        // about 35,000 files with three blocks
 	generationTime  = 5 * time.Minute // a cached span keeps a reader from using blocks that were repaired since
-	entryOverhead   = 80              // bytes of an entry besides its encoded span
+	entryOverhead   = 112             // bytes of an entry besides its spans
+	parsedSpanBytes = 1 << 10
 
 	// lookupsPerOpen is how many lookups after an Open ask for the file's span. Several threads may look up their
 	// files before one of them opens the next.
@@ -31,25 +32,35 @@ const (
 	maxCredit    = 1024
 )
 
-// spanCache holds the spans of finished files that have only one. They are hints: the content never changes, but the
-// blocks may have moved or been erased, and the certificates may have expired. A nil *spanCache holds nothing.
+// spanCache holds the spans of finished files. They are hints: the content never changes, but the blocks may have moved
+// or been erased, and the certificates may have expired. A nil *spanCache holds nothing.
 type spanCache struct {
 	mu       sync.Mutex
-	new, old map[eggs.InodeID]cachedSpan
+	new, old map[eggs.InodeID]cachedSpans
 	bytes    int       // of new
 	begun    time.Time // when new was
 	credit   int
 	lookups  int // that may still ask for a span
 }
 
-// cachedSpan is an encoded wire.Spans, which is a third of the size of a parsed one and has no pointers.
-type cachedSpan struct {
+// cachedSpans is the entry of a file.
+type cachedSpans struct {
+	// encoded is the wire.Spans of a file with one span. It has no pointers, and a third of the parsed size.
 	encoded  []byte
 	neighbor bool // it was fetched as one, and has not been used yet
+
+	// parsed are the known spans of any other file, by offset. Each ranged read opens the file, and needs few of them.
+	// Readers share the slice, so it is replaced and never changed.
+	parsed []*blockio.Span
+	size   int64 // of that file
+}
+
+func (e cachedSpans) bytes() int {
+	return len(e.encoded) + len(e.parsed)*parsedSpanBytes + entryOverhead
 }
 
 func newSpanCache() *spanCache {
-	return &spanCache{new: map[eggs.InodeID]cachedSpan{}, begun: time.Now()}
+	return &spanCache{new: map[eggs.InodeID]cachedSpans{}, begun: time.Now()}
 }
 
 // WantsSpan reports whether a lookup should ask for the span of its file, because files are being opened.
@@ -79,51 +90,76 @@ func (s *spanCache) put(id eggs.InodeID, w *wire.Spans, neighbor bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.add(id, cachedSpans{encoded: encoded, neighbor: neighbor})
+}
+
+// putSome caches spans that the shard has just returned for a file of that size, unless it has only one. They join
+// those of the current generation, so that none outlasts two.
+func (s *spanCache) putSome(id eggs.InodeID, size int64, spans []*blockio.Span) {
+	if s == nil || len(spans) == 0 || spans[0].Size == size {
+		return
+	}
+	hints := make([]*blockio.Span, 0, len(spans))
+	for _, span := range spans {
+		if span.Inline == nil { // the cache is not for content
+			hint := *span
+			hint.Cached = true
+			hints = append(hints, &hint)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.add(id, cachedSpans{parsed: withSpans(s.new[id].parsed, hints), size: size})
+}
+
+// add replaces the entry of a file. mu is held.
+func (s *spanCache) add(id eggs.InodeID, e cachedSpans) {
 	s.delete(id)
 	if s.bytes >= capacity.Of(generationBytes) {
 		s.rotate(time.Now())
 	}
-	s.new[id] = cachedSpan{encoded, neighbor}
-	s.bytes += len(encoded) + entryOverhead
+	s.new[id] = e
+	s.bytes += e.bytes()
 }
 
-// get returns the span of a file that is being opened, or nil.
-func (s *spanCache) get(id eggs.InodeID) *blockio.Span {
+// get returns the size and the known spans of a file that is being opened, or 0. The caller must not change the slice.
+func (s *spanCache) get(id eggs.InodeID) (size int64, spans []*blockio.Span) {
 	if s == nil {
-		return nil
+		return 0, nil
 	}
+	e := s.use(id)
 	var w wire.Spans
-	if w.UnmarshalVT(s.use(id)) != nil || len(w.Spans) != 1 {
-		return nil
+	if w.UnmarshalVT(e.encoded) != nil || len(w.Spans) != 1 {
+		return e.size, e.parsed
 	}
 	span, _, err := blockio.ParseSpan(w.Spans[0], w.Read)
 	if err != nil || span.Inline != nil { // the cache is not for content
 		s.remove(id)
 	}
 	if err != nil {
-		return nil
+		return 0, nil
 	}
 	span.Cached = true
-	return span
+	return span.Size, []*blockio.Span{span}
 }
 
-// use returns an encoded span or nil, and counts the hit or miss.
-func (s *spanCache) use(id eggs.InodeID) []byte {
+// use returns the entry of a file or the zero value, and counts the hit or miss.
+func (s *spanCache) use(id eggs.InodeID) cachedSpans {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lookups = lookupsPerOpen
-	for _, generation := range [...]map[eggs.InodeID]cachedSpan{s.new, s.old} {
+	for _, generation := range [...]map[eggs.InodeID]cachedSpans{s.new, s.old} {
 		e, ok := generation[id]
 		if e.neighbor {
-			generation[id] = cachedSpan{encoded: e.encoded}
+			generation[id] = cachedSpans{encoded: e.encoded}
 			s.credit = min(s.credit+hitCredit, maxCredit)
 		}
 		if ok {
-			return e.encoded
+			return e
 		}
 	}
 	s.credit = min(s.credit+missCredit, maxCredit)
-	return nil
+	return cachedSpans{}
 }
 
 // reserve returns the value for GetSpans.neighbor_bits. If that is not 0, settle must follow.
@@ -150,7 +186,7 @@ func (s *spanCache) settle(neighbors []*wire.Spans) {
 	s.credit += minCredit - len(neighbors)
 }
 
-// remove evicts a file's span.
+// remove evicts a file's spans.
 func (s *spanCache) remove(id eggs.InodeID) {
 	if s == nil {
 		return
@@ -163,7 +199,7 @@ func (s *spanCache) remove(id eggs.InodeID) {
 // delete is remove with mu held.
 func (s *spanCache) delete(id eggs.InodeID) {
 	if e, ok := s.new[id]; ok {
-		s.bytes -= len(e.encoded) + entryOverhead
+		s.bytes -= e.bytes()
 		delete(s.new, id)
 	}
 	delete(s.old, id)
@@ -183,5 +219,5 @@ func (s *spanCache) expire(now time.Time) {
 
 // rotate drops the old generation. mu is held.
 func (s *spanCache) rotate(now time.Time) {
-	s.old, s.new, s.bytes, s.begun = s.new, map[eggs.InodeID]cachedSpan{}, 0, now
+	s.old, s.new, s.bytes, s.begun = s.new, map[eggs.InodeID]cachedSpans{}, 0, now
 }

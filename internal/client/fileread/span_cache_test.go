@@ -19,11 +19,11 @@ func TestSpanCacheIsBounded(t *testing.T) {
 	for id := range eggs.InodeID(files) {
 		s.put(id, w, false)
 	}
-	if n := len(s.new) + len(s.old); n*size > 2*generationBytes || s.use(0) != nil {
+	if n := len(s.new) + len(s.old); n*size > 2*generationBytes || s.use(0).encoded != nil {
 		t.Errorf("%d spans of %d bytes are cached", n, size)
 	}
 	for i, want := range []bool{true, true, false} {
-		if got := s.use(files-1) != nil; got != want {
+		if got := s.use(files-1).encoded != nil; got != want {
 			t.Errorf("after %d generations the newest span is cached: %v", i, got)
 		}
 		s.expire(s.begun.Add(generationTime + time.Second))
@@ -34,7 +34,7 @@ func TestSpanCacheIsBounded(t *testing.T) {
 func TestSpanCacheRefusesPartOfFile(t *testing.T) {
 	s, w := newSpanCache(), inlineSpans(10)
 	w.Size++
-	if s.put(1, w, false); s.use(1) != nil {
+	if s.put(1, w, false); s.use(1).encoded != nil {
 		t.Error("it is cached")
 	}
 }
