@@ -21,6 +21,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggss3/users"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/piececache"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -30,7 +31,9 @@ var bg = context.Background()
 
 // gatewayTo starts a gateway to a cluster, with a client of its own.
 func gatewayTo(w *world, top string) *Gateway {
-	return New(w.ClientWith(client.Options{Lease: true}), top, slog.New(slog.DiscardHandler))
+	g := New(w.ClientWith(client.Options{Lease: true}), top, slog.New(slog.DiscardHandler))
+	g.Cache = piececache.New(32 << 20)
+	return g
 }
 
 // request is the context of a request, as versitygw makes it.

@@ -69,6 +69,12 @@ func (g *Gateway) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) 
 	for i, o := range objects {
 		byKey[value(o.Key)] = append(byKey[value(o.Key)], i)
 	}
+	for i, d := range g.deletePlain(ctx, bucket, objects, byKey) {
+		if d != nil {
+			done[i].dirs, errs[i] = d.dirs, g.fail(d.Err)
+			delete(byKey, value(objects[i].Key))
+		}
+	}
 	// Neighbours are often in one shard, and share its commits.
 	keys := slices.SortedFunc(maps.Keys(byKey), func(a, b string) int {
 		return cmp.Or(cmp.Compare(turnOf(a), turnOf(b)), strings.Compare(a, b))
