@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/attribution"
 )
 
 // KeepWriters keeps open files alive, as the client does by itself every few seconds, and waits for the replies.
@@ -74,3 +75,6 @@ func (c *Client) LeasedDirs(top eggs.InodeID) (n int) {
 	}
 	return n + 1
 }
+
+// CountLoad makes a client count its load although it has no node to report to.
+func (c *Client) CountLoad() { c.load = attribution.New() }

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/piececache"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 )
@@ -61,4 +62,35 @@ func TestPieces(t *testing.T) {
 			t.Errorf("lost content: %v", err)
 		}
 	})
+}
+
+// TestCachedPiecesCount: a hit needs no disk, and counts as a read in the client's load.
+func TestCachedPiecesCount(t *testing.T) {
+	w, writer := smallSpans(t, memcluster.Config{})
+	want, cache := content(2<<20+5), piececache.New(16<<20)
+	id := put(t, writer, eggs.Root, "f", want)
+	read := func(c *client.Client) {
+		r, err := c.Open(bg, id)
+		must(t, err)
+		defer r.Close()
+		var got []byte
+		for piece, err := range client.CachedPieces(cache, r, 0, r.Size()) {
+			must(t, err)
+			got = append(got, piece...)
+		}
+		if !bytes.Equal(got, want) {
+			t.Fatal("other bytes")
+		}
+	}
+	read(writer)
+	c, gets := w.Client(), totalGets(w)
+	c.CountLoad()
+	read(c)
+	var counted uint64
+	for _, row := range c.TakeMeter().Report().GetRows() {
+		counted += row.GetReadBytes()
+	}
+	if n := totalGets(w) - gets; n != 0 || counted != uint64(len(want)) {
+		t.Errorf("a cached read of %d bytes took %d block reads, and counts with %d bytes", len(want), n, counted)
+	}
 }

@@ -28,6 +28,9 @@
 # maximum number of concurrent requests; further ones get SlowDown
 #max-requests: 1024
 
+# memory for content that is read again
+#cache-size: 8GiB
+
 # HOST:PORT for /metrics, /healthz and /readyz
 #http: 127.0.0.1:9001
 

@@ -14,6 +14,8 @@ import (
 
 	"eggsfs/cmd/eggss3/httpd"
 	"eggsfs/internal/display"
+	"eggsfs/internal/machine"
+	"eggsfs/internal/settings/unitflag"
 )
 
 const long = `eggss3 is an S3 gateway for an EggsFS cluster: a bucket is a directory, and an
@@ -39,6 +41,8 @@ const example = `  eggss3 user add me                                      creat
 const (
 	nodePort    = "3447"
 	defaultPort = "9000" // as other stores of this kind have it
+	// cacheShare says which part of the memory is the default of --cache-size.
+	cacheShare = 16
 	// systemFile is read when --config names no other.
 	systemFile = "/etc/eggsfs/eggss3.yaml"
 )
@@ -50,6 +54,7 @@ type settings struct {
 	listen, tlsCert, tlsKey, region, domain string
 	http, pprof, blockTLS                   string
 	maxRequests                             int
+	cacheSize                               int64
 	logFormat, logLevel                     string
 
 	log *slog.Logger
@@ -64,6 +69,8 @@ func (s *settings) addFlags(root *cobra.Command) {
 	f.StringVar(&s.region, "region", "us-east-1", "region that clients must specify")
 	f.StringVar(&s.domain, "domain", "", "also accept virtual-hosted-style requests to BUCKET.DOMAIN (default: none)")
 	f.IntVar(&s.maxRequests, "max-requests", 1024, "maximum number of concurrent requests; further ones get SlowDown")
+	unitflag.Size(f, &s.cacheSize, "cache-size", machine.Memory()/cacheShare, "memory for content that is read again")
+	f.Lookup("cache-size").DefValue = "1/16 of the memory"
 	f.StringVar(&s.http, "http", "", "HOST:PORT for /metrics, /healthz and /readyz (default: none)")
 	f.StringVar(&s.blockTLS, "block-tls", "auto", "TLS for blocks: auto (all but loopback), on, off")
 	f.StringVar(&s.pprof, "pprof", "", "HOST:PORT for Go's profiler (default: none)")

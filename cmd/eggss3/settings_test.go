@@ -122,7 +122,7 @@ const exampleHead = `# Settings of eggss3. Remove the "#" before a setting to ch
 var examples = map[string]string{
 	"listen": "0.0.0.0:9000", "cluster": "[10.0.0.1:3447, 10.0.0.2:3447]", "key-file": "/etc/eggsfs/cluster.key",
 	"tls-cert": "/etc/eggsfs/s3.crt", "tls-key": "/etc/eggsfs/s3.key", "domain": "s3.example.org",
-	"http": "127.0.0.1:9001", "pprof": "127.0.0.1:6060",
+	"http": "127.0.0.1:9001", "pprof": "127.0.0.1:6060", "cache-size": "8GiB",
 }
 
 var presetText = regexp.MustCompile(` \(default:? [^()]*\)$`)

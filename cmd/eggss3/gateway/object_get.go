@@ -13,6 +13,7 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"eggsfs/client"
+	"eggsfs/internal/client/piececache"
 )
 
 // span is a range of an object.
@@ -72,7 +73,7 @@ func (g *Gateway) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.Get
 		ChecksumXXHASH3: h.ChecksumXXHASH3, ChecksumXXHASH128: h.ChecksumXXHASH128, ObjectLockMode: h.ObjectLockMode,
 		ObjectLockRetainUntilDate: h.ObjectLockRetainUntilDate, ObjectLockLegalHoldStatus: h.ObjectLockLegalHoldStatus,
 	}
-	out.Body, err = g.open(ctx, s)
+	out.Body, err = g.openThrough(ctx, g.Cache, s)
 	if err != nil {
 		return nil, g.fail(err)
 	}
@@ -83,11 +84,18 @@ func (g *Gateway) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.Get
 type content struct {
 	client.Reader
 	from, to int64
+	cache    *piececache.Cache // may be nil
 	log      *slog.Logger
 }
 
 // open returns the bytes of a span. Nothing beyond its end is fetched.
 func (g *Gateway) open(ctx context.Context, s span) (io.ReadCloser, error) {
+	return g.openThrough(ctx, nil, s)
+}
+
+// openThrough is open for a body that WriteTo takes from a cache, which may be nil. A span that would displace more
+// than half of the cache passes it by.
+func (g *Gateway) openThrough(ctx context.Context, cache *piececache.Cache, s span) (io.ReadCloser, error) {
 	if s.size == 0 {
 		g.c.ReadQueue().Note(s.ID, 0) // as Open does
 		return http.NoBody, nil
@@ -96,10 +104,13 @@ func (g *Gateway) open(ctx context.Context, s span) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r, ok := r.(interface{ Expect(from, to int64) }); ok {
-		r.Expect(s.from, s.from+s.size)
+	c := &content{Reader: r, from: s.from, to: s.from + s.size, log: g.log}
+	if s.size <= cache.Size()/2 {
+		c.cache = cache
+	} else if r, ok := r.(interface{ Expect(from, to int64) }); ok {
+		r.Expect(c.from, c.to)
 	}
-	return &content{Reader: r, from: s.from, to: s.from + s.size, log: g.log}, nil
+	return c, nil
 }
 
 // Read implements io.Reader.
@@ -117,7 +128,11 @@ func (c *content) Read(p []byte) (int, error) {
 
 // WriteTo implements io.WriterTo: the server sends the body with it.
 func (c *content) WriteTo(w io.Writer) (sent int64, err error) {
-	for piece, err := range client.Pieces(c.Reader, c.from, c.to) {
+	pieces := client.Pieces(c.Reader, c.from, c.to)
+	if c.cache != nil {
+		pieces = client.CachedPieces(c.cache, c.Reader, c.from, c.to)
+	}
+	for piece, err := range pieces {
 		if err != nil {
 			// The client sees only a closed connection.
 			c.log.Warn("a download was cut off", "offset", c.from, "err", err)

@@ -1,5 +1,7 @@
 package fileread
 
+import "eggsfs/internal/model/erasure"
+
 // View is the result of a zero-copy read. It must be released after use.
 type View struct {
 	Slices [][]byte // in file order
@@ -10,6 +12,15 @@ type View struct {
 type lentChunk struct {
 	from  *readAhead
 	chunk *chunk
+}
+
+// Share returns a use of the buffer that has exactly the view's bytes, or nil if there is none. The buffer counts as
+// read-ahead only until the view is released.
+func (v *View) Share() *erasure.Buffer {
+	if len(v.Slices) != 1 || len(v.lent) != 1 || len(v.Slices[0]) != len(v.lent[0].chunk.buf.Bytes) {
+		return nil
+	}
+	return v.lent[0].chunk.buf.Share()
 }
 
 // Release frees the memory. The slices must not be used any more.
