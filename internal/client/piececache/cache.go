@@ -2,7 +2,8 @@
 // changes, so nothing is invalidated. The package reads no file, and checks no permission.
 //
 // It is a segmented LRU cache. A new piece is on probation, and its next use protects it. Only pieces on probation are
-// evicted, so one scan of any length leaves the protected ones alone.
+// evicted, so one scan of any length leaves the protected ones alone. A piece that returns soon after its eviction is
+// protected too, so new hot content replaces the old even if it exceeds the space for probation.
 package piececache
 
 import (
@@ -16,6 +17,9 @@ import (
 
 // overheadBytes is the memory that a piece takes beside its buffer.
 const overheadBytes = 256
+
+// bytesPerEvictedKey of the cache's size allow for one remembered key, which takes a thousandth of that.
+const bytesPerEvictedKey = 64 << 10
 
 // Key is the bytes [From, To) of a file.
 type Key struct {
@@ -39,6 +43,8 @@ type Cache struct {
 	probation, protected lru.Cache[Key, *piece]
 	bytes                int64 // of all pieces that have a user, also of evicted ones
 	protectedBytes       int64
+	evictedBytes         int64                 // ever
+	evicted              lru.Cache[Key, int64] // evictedBytes after each piece's eviction
 }
 
 // New returns a cache that never holds more than size bytes, including the evicted pieces that are still in use.
@@ -47,6 +53,7 @@ func New(size int64) *Cache {
 		size:      size,
 		probation: lru.New[Key, *piece](math.MaxInt),
 		protected: lru.New[Key, *piece](math.MaxInt),
+		evicted:   lru.New[Key, int64](int(size/bytesPerEvictedKey) + 128),
 	}
 }
 
@@ -85,6 +92,9 @@ func (c *Cache) Add(k Key, buffer *erasure.Buffer) {
 	}
 	c.probation.Add(k, p)
 	c.bytes += p.bytes()
+	if at, ok := c.evicted.Peek(k); ok && c.evictedBytes-at < c.size {
+		c.use(k)
+	}
 }
 
 // use returns a piece, or nil, and protects it. A quarter of the cache stays free for probation. mu is held.
@@ -110,10 +120,12 @@ func (c *Cache) use(k Key) *piece {
 // evictFor reports whether it has made space for so many bytes. mu is held.
 func (c *Cache) evictFor(bytes int64) bool {
 	for c.bytes+bytes > c.size {
-		_, oldest, ok := c.probation.RemoveOldest()
+		key, oldest, ok := c.probation.RemoveOldest()
 		if !ok {
 			return false
 		}
+		c.evictedBytes += oldest.bytes()
+		c.evicted.Add(key, c.evictedBytes)
 		c.release(oldest)
 	}
 	return true

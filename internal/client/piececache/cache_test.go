@@ -38,26 +38,28 @@ func read(t *testing.T, c *Cache, from, to int) (hits int) {
 	return hits
 }
 
-// TestScanSparesHotPieces: pieces that were read twice outlast a scan of ten times the cache.
+// TestScanSparesHotPieces: pieces that were read twice outlast scans of ten times the cache.
 func TestScanSparesHotPieces(t *testing.T) {
 	c := newCache()
 	read(t, c, 0, 70)
 	read(t, c, 0, 70)
-	read(t, c, 1000, 1000+10*capacity)
+	for range 2 {
+		read(t, c, 1000, 1000+10*capacity)
+	}
 	if hits := read(t, c, 0, 70); hits != 70 {
 		t.Errorf("%d of 70 hot pieces are left", hits)
 	}
 }
 
-// TestNewPiecesReplaceProtectedOnes: a cache that is full of formerly hot pieces learns another working set.
+// TestNewPiecesReplaceProtectedOnes: a cache that is full of formerly hot pieces learns another working set, also one that
+// exceeds the space for probation.
 func TestNewPiecesReplaceProtectedOnes(t *testing.T) {
 	c := newCache()
 	for range 2 {
 		read(t, c, 0, capacity)
 	}
-	for from := 1000; from < 1060; from += 20 {
-		read(t, c, from, from+20)
-		read(t, c, from, from+20)
+	for range 2 {
+		read(t, c, 1000, 1060)
 	}
 	if hits := read(t, c, 1000, 1060); hits != 60 {
 		t.Errorf("%d of 60 new hot pieces are cached", hits)
