@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -24,20 +24,26 @@ func (g *Gateway) deletePlain(
 	ctx context.Context, bucket eggs.InodeID, objects []types.ObjectIdentifier, byKey map[string][]int,
 ) []*plainDelete {
 	plain := make([]*plainDelete, len(objects))
-	if set, _, err := g.settings(ctx, bucket); err != nil || set.versioningNow() != "" {
+	isUnversioned := func() bool {
+		set, _, err := g.settings(ctx, bucket)
+		return err == nil && set.versioningNow() == ""
+	}
+	if !isUnversioned() {
 		return plain
 	}
-	var lookups errgroup.Group
-	lookups.SetLimit(deletesAtOnce)
-	for some := range slices.Chunk(indexesOfPlain(objects, byKey), deletesAtOnce) {
-		lookups.Go(func() error {
+	var lookups sync.WaitGroup
+	indexes := indexesOfPlain(objects, byKey)
+	for some := range slices.Chunk(indexes, len(indexes)/deletesAtOnce+1) {
+		lookups.Go(func() {
 			for _, i := range some {
 				plain[i] = g.findPlainDelete(ctx, bucket, value(objects[i].Key))
 			}
-			return nil
 		})
 	}
-	_ = lookups.Wait()
+	lookups.Wait()
+	if !isUnversioned() { // an object that was put since then must get a delete marker
+		return make([]*plainDelete, len(objects))
+	}
 	var unlinks []*client.Unlinking
 	for _, d := range plain {
 		if d != nil {
