@@ -108,7 +108,7 @@ func (a *applier) runSchedules() {
 	now := eggs.Time(a.committed)
 	due := func(p *wire.ScheduledPeriod) bool { return retention.Due(p) <= now }
 	for _, old := range slices.Clone(a.snapshots().Schedules) {
-		if !slices.ContainsFunc(old.Periods, due) || !canRun(a.tx, a.snapshots(), old) {
+		if !slices.ContainsFunc(old.Periods, due) || !canRun(a.tx, a.snapshots(), old) || a.isRemovedRoot(old.Root) {
 			continue
 		}
 		s := &wire.SnapshotSchedule{}

@@ -72,6 +72,9 @@ func (a *applier) snapshotRequest(r *wire.CdcRequest) *wire.CdcReply {
 }
 
 func (a *applier) makeSnapshot(r *wire.CdcRequest, op *wire.MakeSnapshot) *wire.CdcReply {
+	if a.isRemovedRoot(op.Root) {
+		return refused("cdc.MakeSnapshot", eggs.NotExist, op.Root, "", "")
+	}
 	if e := checkNewSnapshot(a.tx, a.snapshots(), r); e != nil {
 		return &wire.CdcReply{Error: e}
 	}

@@ -62,11 +62,10 @@ func (c *checker) parentMap() {
 // maxWalked bounds the directories that loops remembers: some 5 MB. Directories with near ids mostly have near parents.
 const maxWalked = 1 << 17
 
-// loops checks 9, that following the parents leads to the root. It does not follow again what it has walked recently.
+// loops checks 9, that following the parents leads into no loop. It does not follow again what it has walked recently.
 func (c *checker) loops() {
 	const walking, walked = 1, 2
 	mark := map[uint64]byte{}
-	unfinished := c.unfinished()
 	var path []uint64
 	each(c.r, prefixParent, func(k, v []byte) {
 		if len(k) != 9 || len(v) != 8 {
@@ -83,10 +82,7 @@ func (c *checker) loops() {
 			if at != dir {
 				parent, ok = c.parentOf(at)
 			}
-			if !ok { // at is not marked, so that each of its children is reported too
-				if !inTransition(unfinished, path[len(path)-1], at) {
-					c.fault(9, "%v lies under %v, which is not there", eggs.InodeID(dir), eggs.InodeID(at))
-				}
+			if !ok { // a removed directory may be forgotten after its parent; fsck knows from the shards whether it is one
 				break
 			}
 			mark[at], path, at = walking, append(path, at), parent
@@ -110,6 +106,9 @@ func (c *checker) moves() {
 		decode(v, rec)
 		if op := rec.GetRequest().GetRenameDirectory(); op != nil && op.FromDir != op.ToDir {
 			moving[op.Target] = op.ToDir
+		}
+		if op := rec.GetRequest().GetResurrectDirectory(); op != nil && rec.Moves {
+			moving[op.Target] = op.Dir
 		}
 	})
 	each(c.r, prefixMoving, func(k, _ []byte) {

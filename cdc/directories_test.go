@@ -95,7 +95,7 @@ var directoryScenarios = []scenario{
 	{"resurrect what is there", func(w *testCluster) *wire.CdcRequest {
 		_, d := trees(w)
 		return resurrect(d, root, "e")
-	}, eggs.Conflict, 0, false},
+	}, eggs.Conflict, 1, false},
 	{"resurrect what is collected", func(w *testCluster) *wire.CdcRequest {
 		_, d := trees(w)
 		w.want(w.do(rmdir(root, "d", d)), eggs.Other)

@@ -236,7 +236,8 @@
 // The parent map has the parent of every live directory. A mkdir and a resurrect add to it when they begin, and revert
 // that if they are refused. An rmdir removes from it when it is done. So the map has at least all live directories, and
 // an unknown parent means that there is none, which is an error and no panic. When nothing runs, the map is equal to
-// the owners (10). A request in a directory that the map does not have is answered NotExist at once.
+// the owners, apart from the removed directories that are not forgotten yet (10). A request in a directory that the map
+// does not have is answered NotExist at once.
 //
 // A directory that moves has two parents in the map from begin to done: the old one and the possible new one. Whatever
 // puts a directory under another checks for a loop when it begins, in apply: it follows every parent, present or
@@ -247,6 +248,22 @@
 // When the loop depends on a move that is unfinished, the answer is Busy, nothing is begun, and the client tries again.
 // The same answer is given when a directory is to be moved or resurrected while an unfinished transaction moves it or
 // may remove it. So each directory has one move at a time, and its last done decides its parent.
+//
+// # Removed directories
+//
+// Since version 33 a client removes a directory that is in its parent's shard by one verb. The parent map then still
+// has the directory, which hides no loop: nothing lives below it. The shard lists it, and the shard's leader soon asks
+// for a transaction (package usage):
+//
+//	forget removed  1 TakeRemoved at the shard: answers some listed directories, which leave the map at done
+//
+// As a transaction it is replayed after a failover, and a cut sees it. A resurrect of a directory that the map still
+// has is a move of it. It succeeds only if the shard lists the directory, and RestoreOwner takes that off the list. No
+// resurrect begins while the directories of its shard are forgotten, nor the reverse. So a restored directory is never
+// dropped.
+//
+// For the same reason the map does not say whether a snapshot's root lives. The leader asks the shards before it
+// commits an epoch. A root that lives then has lived at the epoch's start, since a resurrect would fail the commit.
 //
 // # Volumes
 //

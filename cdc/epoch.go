@@ -27,6 +27,7 @@ type epochAttempt struct {
 	*snapshotter
 	epoch      uint64        // once it is open
 	paused     time.Duration // for how long transactions have waited
+	removed    []uint64      // the roots that their shards have removed
 	committing bool          // the requests were proposed
 }
 
@@ -57,8 +58,17 @@ func (t *epochAttempt) run(requests []*wire.CdcRequest) (answers []applied, err 
 	if err := cmp.Or(started, confirmed); err != nil {
 		return nil, err
 	}
+	if c.machine.Facts().Protocol >= wire.ShardRmdirVersion {
+		ctx, cancel := context.WithTimeout(t.e.ctx, t.hold)
+		defer cancel()
+		if t.removed, err = t.e.removedOf(ctx, c.dueRoots(requests)); err != nil {
+			return nil, err
+		}
+	}
 	t.committing = true
-	_, answers, err = t.propose(&wire.CdcEntry{CommitEpoch: t.epoch, Begin: requests, SkipSchedules: c.paused()})
+	_, answers, err = t.propose(&wire.CdcEntry{
+		CommitEpoch: t.epoch, Begin: requests, SkipSchedules: c.paused(), RemovedRoots: t.removed,
+	})
 	return answers, err
 }
 

@@ -415,7 +415,6 @@ func TestCheckSees(t *testing.T) {
 	}{
 		{"an id that was never handed out", 14, func(s *memory) { parent(s, dir(99), root) }},
 		{"a directory that is not counted", 10, func(s *memory) { parent(s, dir(2), root) }},
-		{"a parent that is not there", 9, func(s *memory) { parent(s, dir(2), dir(3)) }},
 		{"a loop", 9, func(s *memory) { parent(s, dir(2), dir(3)); parent(s, dir(3), dir(2)) }},
 		{"a transaction from nowhere", 36, func(s *memory) {
 			store(s, keyTransaction(77), &wire.CdcTransaction{Request: rmdir(root, "a", 0)})

@@ -56,7 +56,7 @@ func guardedRequests(v, d, gone uint64) map[string]*wire.CdcRequest {
 
 // unguardedRequests change no replica's tree.
 const unguardedRequests = `open_session hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key
-	put_backup
+	put_backup forget_removed
 	make_snapshot remove_snapshot hold_snapshot schedule_snapshots put_mirror`
 
 // TestReplicaTransactions: only the present token begins a transaction in a replica, and no token in a promoted volume.

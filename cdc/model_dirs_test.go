@@ -40,7 +40,11 @@ func (m *namespace) directoryVerb(r *wire.ShardRequest, txn uint64) (result *wir
 		}
 		m.setOwner(op.Dir, op.Owner)
 	case *wire.Verb_LockDirectory:
-		no = m.lockDirectory(r, v.LockDirectory.Dir, txn, txn)
+		if op := v.LockDirectory; op.Unforgotten && m.dirs[op.Dir] != nil { // only transactions remove directories here
+			no = refusal("model.Do", eggs.Conflict, op.Dir, "", "")
+		} else {
+			no = m.lockDirectory(r, op.Dir, txn, txn)
+		}
 	case *wire.Verb_UnlockDirectory:
 		no = m.lockDirectory(r, v.UnlockDirectory.Dir, txn, 0)
 	case *wire.Verb_RestoreOwner:

@@ -24,6 +24,8 @@ func (a *applier) reserveParent(r *wire.CdcRequest, rec *wire.CdcTransaction) *w
 		return a.reserveMoved(op.RenameDirectory, a.hides(r, op.RenameDirectory.Target))
 	case *wire.CdcRequest_ResurrectDirectory:
 		return a.reserveResurrected(op.ResurrectDirectory, rec)
+	case *wire.CdcRequest_ForgetRemoved:
+		return a.checkForget(op.ForgetRemoved)
 	}
 	return nil
 }
@@ -50,7 +52,8 @@ func (a *applier) reserveMoved(op *wire.RenameDirectory, hidden bool) *wire.Erro
 	return nil
 }
 
-// reserveResurrected adds a removed directory to the map, as mkdir does with a new one.
+// reserveResurrected adds a removed directory to the map, as mkdir does with a new one. If the map still has the
+// directory, that moves, and its shard refuses unless it has removed it.
 func (a *applier) reserveResurrected(op *wire.ResurrectDirectory, rec *wire.CdcTransaction) *wire.Error {
 	const verb = "cdc.ResurrectDirectory"
 	if eggs.InodeID(op.Target).Number() >= a.state.NextDirectory || a.m.isUnclaimed(op.Target) {
@@ -59,17 +62,21 @@ func (a *applier) reserveResurrected(op *wire.ResurrectDirectory, rec *wire.CdcT
 	parent, there := parentOf(a.tx, op.Target)
 	_, moving := a.tx.Get(keyMoving(op.Target))
 	switch {
-	case moving || there && a.m.mayRemove(op.Target, parent):
+	case moving || there && a.m.mayRemove(op.Target, parent) || a.m.mayForget(op.Target):
 		return refusal(verb, eggs.Busy, op.Target, "", "another transaction works on the directory")
 	case there && a.hides(rec.Request, op.Target):
 		return refusal(verb, eggs.NotExist, op.Target, "", "")
-	case there:
+	case there && a.version < wire.ShardRmdirVersion:
 		return refusal(verb, eggs.Conflict, op.Target, "", "the directory is not removed")
 	}
 	if e := a.loop(verb, op.Dir, op.Target); e != nil {
 		return e
 	}
-	a.setParent(op.Target, op.Dir, rec.Volume)
+	if rec.Moves = there; there {
+		a.tx.Set(keyMoving(op.Target), encodeNumber(op.Dir))
+	} else {
+		a.setParent(op.Target, op.Dir, rec.Volume)
+	}
 	return nil
 }
 
@@ -83,28 +90,33 @@ func (a *applier) finishParent(t *transaction, reply *wire.CdcReply) {
 			a.dropParent(t.rec.Id)
 		}
 	case *wire.CdcRequest_ResurrectDirectory:
-		if !ok {
-			a.dropParent(op.ResurrectDirectory.Target)
+		if v := op.ResurrectDirectory; t.rec.Moves {
+			a.finishMove(v.Target, v.Dir, ok)
+		} else if !ok {
+			a.dropParent(v.Target)
+		}
+	case *wire.CdcRequest_ForgetRemoved:
+		for _, dir := range reply.Forgotten.GetDirs() {
+			a.dropParent(dir)
 		}
 	case *wire.CdcRequest_Rmdir:
 		if ok {
 			a.dropParent(reply.Id)
 		}
 	case *wire.CdcRequest_RenameDirectory:
-		a.finishMove(op.RenameDirectory, reply)
+		if v := op.RenameDirectory; v.FromDir != v.ToDir {
+			a.finishMove(v.Target, v.ToDir, ok)
+		}
+		if ok && reply.Replaced != 0 {
+			a.dropParent(reply.Replaced)
+		}
 	}
 }
 
-func (a *applier) finishMove(op *wire.RenameDirectory, reply *wire.CdcReply) {
-	ok := reply.Error == nil
-	if op.FromDir != op.ToDir {
-		a.tx.Delete(keyMoving(op.Target))
-		if _, there := parentOf(a.tx, op.Target); ok && there {
-			a.tx.Set(keyParent(op.Target), encodeNumber(op.ToDir))
-		}
-	}
-	if ok && reply.Replaced != 0 {
-		a.dropParent(reply.Replaced)
+func (a *applier) finishMove(dir, to uint64, ok bool) {
+	a.tx.Delete(keyMoving(dir))
+	if _, there := parentOf(a.tx, dir); ok && there {
+		a.tx.Set(keyParent(dir), encodeNumber(to))
 	}
 }
 

@@ -236,6 +236,11 @@ func (m *reference) resurrect(target uint64, p entryName) answer {
 	}
 	if _, lives := m.above(target); lives {
 		no = append(no, eggs.Conflict)
+		for at := p.dir; at != 0; at, _ = m.above(at) {
+			if at == target {
+				no = append(no, eggs.Loop)
+			}
+		}
 	} else if !m.gone[target] {
 		no = append(no, eggs.NotExist)
 	}

@@ -9,7 +9,7 @@ import (
 // makes it live again. See "resurrect" in doc.go.
 func (s *steps) resurrectDirectory(op *wire.ResurrectDirectory) (*wire.CdcReply, bool) {
 	_, no, ok := s.do(stageFirst, op.Target, &wire.Verb{Verb: &wire.Verb_LockDirectory{
-		LockDirectory: &wire.LockDirectory{Dir: op.Target, Volume: s.t.rec.Volume},
+		LockDirectory: &wire.LockDirectory{Dir: op.Target, Volume: s.t.rec.Volume, Unforgotten: s.t.rec.Moves},
 	}})
 	if eggs.Kind(no.GetKind()) == eggs.NotExist && s.confinement() != nil { // as for a live one of another volume
 		no = refusal("cdc.ResurrectDirectory", eggs.NotExist, op.Target, "", "")

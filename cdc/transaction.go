@@ -84,6 +84,8 @@ func resources(r *wire.CdcRequest, id uint64) []resource {
 	case *wire.CdcRequest_ResurrectDirectory:
 		d := op.ResurrectDirectory
 		return []resource{{d.Dir, d.Name}, {d.Target, ""}}
+	case *wire.CdcRequest_ForgetRemoved:
+		return []resource{{op.ForgetRemoved.Dir, ""}}
 	case *wire.CdcRequest_LinkFile:
 		return []resource{{op.LinkFile.Dir, op.LinkFile.Name}}
 	case *wire.CdcRequest_AnchorFile:

@@ -33,6 +33,8 @@ func validate(r *wire.CdcRequest) *wire.Error {
 		return validateRenameDirectory(op.RenameDirectory)
 	case *wire.CdcRequest_ResurrectDirectory:
 		return validateResurrect(op.ResurrectDirectory)
+	case *wire.CdcRequest_ForgetRemoved:
+		return validateTarget("cdc.ForgetRemoved", op.ForgetRemoved.GetDir())
 	case *wire.CdcRequest_LinkFile:
 		return validateLink(op.LinkFile)
 	case *wire.CdcRequest_AnchorFile:

@@ -217,13 +217,13 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	return a, nil
 }
 
-// Rmdir removes an empty directory, through the coordinator. Kinds NotEmpty, NotDir, NotExist.
+// Rmdir removes an empty directory. Kinds NotEmpty, NotDir, NotExist.
 func (c *Client) Rmdir(ctx context.Context, dir eggs.InodeID, name string) error {
 	return c.rmdirExpecting(ctx, dir, name, c.meta.cachedDir(dir, name))
 }
 
 // rmdirExpecting is Rmdir for a name that probably refers to target, if that is not 0. A request that names its target
-// does not recall this client's leases, and may be one step.
+// does not recall this client's leases, and within one shard it needs no coordinator.
 func (c *Client) rmdirExpecting(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error {
 	err := c.rmdir(ctx, &wire.Rmdir{Dir: uint64(dir), Name: name, Target: uint64(target)})
 	if target != 0 && eggs.KindOf(err) == eggs.Conflict { // the name has just got another target
@@ -247,9 +247,21 @@ func (c *Client) rmdir(ctx context.Context, op *wire.Rmdir) error {
 	if err := c.vacate(ctx, eggs.InodeID(op.Dir), op.Name); err != nil {
 		return err
 	}
+	dir, target := eggs.InodeID(op.Dir), eggs.InodeID(op.Target)
+	isUnconditional := !op.Plain && !op.Volume
+	if target != 0 && target.Shard() == dir.Shard() && isUnconditional && c.shardsRemoveDirs() {
+		v := unlinkVerb(dir, op.Name, target)
+		v.GetUnlink().Directory = true
+		if deferred, err := c.writeBehind.tryRmdir(ctx, v); deferred || err != nil {
+			return err
+		}
+		return c.apply(ctx, dir, v)
+	}
 	_, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Rmdir{Rmdir: op}})
 	return err
 }
+
+func (c *Client) shardsRemoveDirs() bool { return c.rpc.Map().Protocol >= wire.ShardRmdirVersion }
 
 // ResurrectDir restores a removed directory under a parent and a name. It is empty, but has the snapshots that are not
 // collected yet, so its files can be undeleted. Kinds: Exist if the name is taken, Conflict if target is not removed,

@@ -138,6 +138,8 @@ func (a *apply) lockDirectory(v *wire.LockDirectory) (*wire.Result, error) {
 	switch {
 	case isVolumeRoot(id, d):
 		return nil, fail(eggs.CrossDir, id, "", "a removed volume cannot be restored")
+	case v.Unforgotten && !a.isUnforgotten(v.Dir): // a later transaction has removed it
+		return nil, fail(eggs.Conflict, id, "", "the directory was not removed when its restore began")
 	case d.Volume != v.Volume:
 		return nil, fail(eggs.CrossDir, id, "", "a directory cannot be restored in another volume")
 	}
@@ -186,6 +188,7 @@ func (a *apply) restoreOwner(v *wire.RestoreOwner) (*wire.Result, error) {
 	if !owner.Valid() || !owner.IsDir() {
 		return nil, fail(eggs.Invalid, id, "", "the owner is no directory")
 	}
+	a.unlistRemoved(v.Dir)
 	d.LastOwner, d.LastTime, d.Released = 0, 0, false
 	d.Owner, d.Locked, d.Left = v.Owner, 0, 0
 	d.setCtime(a.now)

@@ -124,7 +124,7 @@ func (a *apply) startEdge(p *dirEntry, e, old *EdgeRecord) {
 	a.changed(p, a.now)
 }
 
-// unlink makes a snapshot edge of the current edge of a file or symlink.
+// unlink makes a snapshot edge of the current edge of a file, a symlink, or an empty directory of this shard.
 func (a *apply) unlink(v *wire.Unlink) (*wire.Result, error) {
 	p, err := a.nameIn(v.Dir, v.Name)
 	if err != nil {
@@ -137,14 +137,19 @@ func (a *apply) unlink(v *wire.Unlink) (*wire.Result, error) {
 	if err := a.checkUnlocked(&p, e); err != nil {
 		return nil, err
 	}
+	isDir := eggs.InodeID(e.Target).IsDir()
 	switch {
 	case v.Target != 0 && v.Target != e.Target:
 		return nil, p.fail(eggs.Conflict, "the name is another inode's now")
-	case eggs.InodeID(e.Target).IsDir():
+	case v.Directory && a.version() >= wire.ShardRmdirVersion:
+		if err := a.rmdir(v, e); err != nil {
+			return nil, err
+		}
+	case isDir:
 		return nil, p.fail(eggs.IsDir, "")
 	}
 	p.reported = reportedDirTime(a, v.DirTime)
-	a.unlinkName(&p, e, true, a.now)
+	a.unlinkName(&p, e, !isDir, a.now)
 	return &wire.Result{Result: &wire.Result_Unlinked{
 		Unlinked: &wire.Unlinked{Target: e.Target, Time: int64(a.now)},
 	}}, nil

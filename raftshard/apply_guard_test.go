@@ -105,7 +105,7 @@ var unguardedVerbs = map[string]string{
 		widen_span rewrite_span mark_damaged assess_spans record_search relocate_span report_stored guard_volume move_charge
 		place_link count_link recheck_link scan_links`,
 	"the coordinator checks its transactions": `create_directory create_edge lock_edge unlock_edge remove_owner
-		restore_owner remove_edge make_transient uncreate_directory set_owner lock_directory unlock_directory
+		restore_owner remove_edge take_removed make_transient uncreate_directory set_owner lock_directory unlock_directory
 		delete_version set_object_lock begin_link end_link make_stub retarget settle_stub`,
 }
 

@@ -135,6 +135,7 @@ var stepHandlers = map[string]handler{
 	"SetOwner":          handle((*wire.Verb).GetSetOwner, (*apply).setOwner),
 	"LockDirectory":     handle((*wire.Verb).GetLockDirectory, (*apply).lockDirectory),
 	"UnlockDirectory":   handle((*wire.Verb).GetUnlockDirectory, (*apply).unlockDirectory),
+	"TakeRemoved":       handle((*wire.Verb).GetTakeRemoved, (*apply).takeRemoved),
 	"RemoveEdge":        handle((*wire.Verb).GetRemoveEdge, (*apply).removeEdge),
 	"MakeTransient":     handle((*wire.Verb).GetMakeTransient, (*apply).makeTransient),
 	"DeleteVersion":     handle((*wire.Verb).GetDeleteVersion, (*apply).deleteVersion),

@@ -99,6 +99,8 @@ type checker struct {
 	retained    uint64                 // the sum of retainedPart.digest of all directories
 
 	nDirs, nFiles, nTransient, nEdges, nSnapshots, nSpans, nBlocks, nReserved, nUnreported, nNarrow, nAnchors uint64
+
+	nUnforgotten uint64
 }
 
 func (c *checker) fault(invariant uint32, format string, args ...any) {
@@ -184,6 +186,7 @@ func (c *checker) counts() {
 		{"blocks", c.state.blocks, c.nBlocks},
 		{"reserved names", c.state.reserved, c.nReserved},
 		{"directories to be reported", c.state.unreported, c.nUnreported},
+		{"directories to be forgotten", c.state.unforgotten, c.nUnforgotten},
 		{"narrow spans", c.state.narrow, c.nNarrow},
 		{"anchors", c.state.anchors, c.nAnchors},
 	} {

@@ -123,6 +123,12 @@ func (c *checker) directoryIndexes() {
 			c.fault(41, "directory %x is near a limit and is not there", k[1:])
 		}
 	})
+	c.scan(tableUnforgotten, func(k, _ []byte) {
+		c.nUnforgotten++
+		if id := eggs.InodeID(u64(k[1:])); c.dir(id).GetOwner() != 0 {
+			c.fault(10, "directory %v is to be forgotten and is not removed", id)
+		}
+	})
 	c.scan(tableUnreported, func(k, _ []byte) {
 		c.nUnreported++
 		if c.dir(eggs.InodeID(u64(k[1:]))) == nil {

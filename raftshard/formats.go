@@ -49,6 +49,8 @@ import (
 //	'o' dir name                nothing: an entry by name, which ends with a slash if it leads to a directory. Only of
 //	                            names with hashes up to DirectoryRecord.ordered
 //	'u' dir                     nothing: its usage is not yet reported to its parent
+//	'-' dir                     nothing: Unlink has removed it, and the coordinator still has it. The record may be
+//	                            gone. Since version 33
 //	'Z' dir volume              wire.RetainedSum of this shard, unless it is 0. Since version 27, like the next 3
 //	'+' dir volume              wire.RetainedSum that is not yet reported to dir
 //	'J' dir shard               wire.RetainedSum that dir has received
@@ -135,6 +137,7 @@ const (
 	tableUncompared    = 'I'
 	tableNearLimit     = '!'
 	tableExpirySince   = '#'
+	tableUnforgotten   = '-'
 
 	tableRegistration   = 'R'
 	tableRegisteredBy   = 'C'
@@ -250,21 +253,22 @@ type state struct {
 	linkWork   uint64 // unreported links, and 1 while ScanLinks has edges left
 
 	retainedWork uint64 // unreported sums, and versions that are to be compared
+	unforgotten  uint64 // removed directories that the coordinator still has
 }
 
 // usageWork returns how much ListUsage has to list.
-func (s *state) usageWork() uint64 { return s.unreported + s.linkWork + s.retainedWork }
+func (s *state) usageWork() uint64 { return s.unreported + s.linkWork + s.retainedWork + s.unforgotten }
 
 // encode writes the fields in the order above, 8 bytes each. Fields may be
-// added at the end; a shorter value leaves them 0. The last four are left out while they are 0: older nodes do not
+// added at the end; a shorter value leaves them 0. The last five are left out while they are 0: older nodes do not
 // have them, and replicas of both kinds must hold the same bytes.
 func (s *state) encode() []byte {
-	b := make([]byte, 0, 136)
+	b := make([]byte, 0, 144)
 	b = binary.BigEndian.AppendUint64(b, uint64(s.time))
 	for _, f := range s.fields() {
 		b = binary.BigEndian.AppendUint64(b, *f)
 	}
-	for optional := 4; optional > 0 && u64(b[len(b)-8:]) == 0; optional-- {
+	for optional := 5; optional > 0 && u64(b[len(b)-8:]) == 0; optional-- {
 		b = b[:len(b)-8]
 	}
 	return b
@@ -283,10 +287,10 @@ func (s *state) decode(b []byte) {
 	}
 }
 
-func (s *state) fields() [16]*uint64 {
+func (s *state) fields() [17]*uint64 {
 	return [...]*uint64{
 		&s.file, &s.block, &s.oldest, &s.reserved, &s.directories, &s.files,
 		&s.transient, &s.edges, &s.snapshots, &s.spans, &s.blocks, &s.unreported,
-		&s.narrow, &s.anchors, &s.linkWork, &s.retainedWork,
+		&s.narrow, &s.anchors, &s.linkWork, &s.retainedWork, &s.unforgotten,
 	}
 }

@@ -68,6 +68,10 @@ func (o *obstacles) ofRequest(req *wire.ShardRequest) {
 			}
 		case *wire.Verb_SetLocks:
 			o.ofLocks(x.SetLocks.GetId().GetDir(), x.SetLocks.GetId().GetClient(), x.SetLocks.GetLocks())
+		case *wire.Verb_Unlink:
+			if x.Unlink.GetDirectory() {
+				o.ofRemoval(eggs.InodeID(x.Unlink.Target))
+			}
 		case *wire.Verb_RemoveOwner:
 			o.ofRemoval(eggs.InodeID(x.RemoveOwner.GetDir()))
 		}

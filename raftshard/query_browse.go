@@ -86,7 +86,9 @@ func browsesOf(q *wire.ShardQuery) (all []*wire.Browse, err error) {
 			"a Stat leases only current attributes: of files and anchors, or ahead of directories")
 	}
 	for _, id := range v.Ids {
-		all = append(all, &wire.Browse{Dir: id, Limit: 1, Holder: q.Holder, Client: q.Client})
+		all = append(all, &wire.Browse{
+			Dir: id, Limit: 1, Holder: q.Holder, Client: q.Client, Exclusive: v.Ahead && v.Exclusive,
+		})
 	}
 	return all, nil
 }

@@ -10,7 +10,7 @@ import (
 func (a *query) listUsage(v *wire.ListUsage) error {
 	out := &wire.ChangedDirs{}
 	var ids []uint64
-	ids, out.End = a.ids(tableUnreported, nil, v.GetAfter(), listLimit(v.GetLimit()))
+	ids, out.End = listIDs(a.r, tableUnreported, nil, v.GetAfter(), listLimit(v.GetLimit()))
 	for _, id := range ids {
 		if d, ok := load[DirectoryRecord](a.r, key1(tableDirectory, eggs.InodeID(id))); ok {
 			out.Dirs = append(out.Dirs, &wire.ChangedDir{
@@ -23,6 +23,9 @@ func (a *query) listUsage(v *wire.ListUsage) error {
 		key1(tableUnreportedSum, v.GetAfterRetained()+1), []byte{tableUnreportedSum + 1}, listLimit(v.GetLimit()))
 	out.Uncompared = loadRange[wire.VersionPair](a.r,
 		key1(tableUncompared, v.GetAfterUncompared()+1), []byte{tableUncompared + 1}, listLimit(v.GetLimit()))
+	if removed, _ := listIDs(a.r, tableUnforgotten, nil, 0, 1); len(removed) > 0 {
+		out.Removed = removed[0]
+	}
 	_, scanning := a.r.Get([]byte{tableLinkScan})
 	out.Scan = scanning || a.s.awaitsLinkScan()
 	a.answer.Answer = &wire.ShardAnswer_ListUsage{ListUsage: out}

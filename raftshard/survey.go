@@ -121,6 +121,10 @@ func (s *surveyor) directories() {
 			s.add(1)
 		}
 	})
+	s.scan(tableUnforgotten, func(k, _ []byte) {
+		s.out.Unforgotten = append(s.out.Unforgotten, u64(k[1:]))
+		s.add(1)
+	})
 }
 
 // links reports the edges whose targets other shards have to check, and remembers the others.

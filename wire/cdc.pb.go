@@ -69,7 +69,7 @@ func (x PutCluster_Rebalance) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PutCluster_Rebalance.Descriptor instead.
 func (PutCluster_Rebalance) EnumDescriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{14, 0}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type CdcRequest struct {
@@ -91,6 +91,7 @@ type CdcRequest struct {
 	//	*CdcRequest_LinkFile
 	//	*CdcRequest_AnchorFile
 	//	*CdcRequest_AddLink
+	//	*CdcRequest_ForgetRemoved
 	//	*CdcRequest_PutNode
 	//	*CdcRequest_PutDisk
 	//	*CdcRequest_PutReplicas
@@ -282,6 +283,15 @@ func (x *CdcRequest) GetAddLink() *AddLink {
 	if x != nil {
 		if x, ok := x.Op.(*CdcRequest_AddLink); ok {
 			return x.AddLink
+		}
+	}
+	return nil
+}
+
+func (x *CdcRequest) GetForgetRemoved() *ForgetRemoved {
+	if x != nil {
+		if x, ok := x.Op.(*CdcRequest_ForgetRemoved); ok {
+			return x.ForgetRemoved
 		}
 	}
 	return nil
@@ -503,6 +513,10 @@ type CdcRequest_AddLink struct {
 	AddLink *AddLink `protobuf:"bytes,17,opt,name=add_link,json=addLink,proto3,oneof"`
 }
 
+type CdcRequest_ForgetRemoved struct {
+	ForgetRemoved *ForgetRemoved `protobuf:"bytes,18,opt,name=forget_removed,json=forgetRemoved,proto3,oneof"` // since version 33
+}
+
 type CdcRequest_PutNode struct {
 	// durable facts
 	PutNode *PutNode `protobuf:"bytes,20,opt,name=put_node,json=putNode,proto3,oneof"`
@@ -577,6 +591,8 @@ func (*CdcRequest_AnchorFile) isCdcRequest_Op() {}
 
 func (*CdcRequest_AddLink) isCdcRequest_Op() {}
 
+func (*CdcRequest_ForgetRemoved) isCdcRequest_Op() {}
+
 func (*CdcRequest_PutNode) isCdcRequest_Op() {}
 
 func (*CdcRequest_PutDisk) isCdcRequest_Op() {}
@@ -616,6 +632,7 @@ type CdcReply struct {
 	Snapshot      *NamedSnapshot `protobuf:"bytes,10,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                      // make_snapshot. Since version 16
 	Mirror        *Mirror        `protobuf:"bytes,11,opt,name=mirror,proto3" json:"mirror,omitempty"`                          // put_mirror. Since version 17
 	NewPlaces     []*Link        `protobuf:"bytes,12,rep,name=new_places,json=newPlaces,proto3" json:"new_places,omitempty"`   // as in ShardReply. Since version 18
+	Forgotten     *RemovedDirs   `protobuf:"bytes,13,opt,name=forgotten,proto3" json:"forgotten,omitempty"`                    // forget_removed. Since version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -730,6 +747,13 @@ func (x *CdcReply) GetMirror() *Mirror {
 func (x *CdcReply) GetNewPlaces() []*Link {
 	if x != nil {
 		return x.NewPlaces
+	}
+	return nil
+}
+
+func (x *CdcReply) GetForgotten() *RemovedDirs {
+	if x != nil {
+		return x.Forgotten
 	}
 	return nil
 }
@@ -1197,6 +1221,51 @@ func (x *ResurrectDirectory) GetName() string {
 	return ""
 }
 
+// ForgetRemoved drops from the parent map some directories that the shard of dir has removed by itself.
+type ForgetRemoved struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetRemoved) Reset() {
+	*x = ForgetRemoved{}
+	mi := &file_wire_cdc_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetRemoved) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetRemoved) ProtoMessage() {}
+
+func (x *ForgetRemoved) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cdc_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetRemoved.ProtoReflect.Descriptor instead.
+func (*ForgetRemoved) Descriptor() ([]byte, []int) {
+	return file_wire_cdc_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ForgetRemoved) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
 // HardUnlink removes an owned snapshot edge whose file lives in another shard. The fields are as in RemoveEdge.
 type HardUnlink struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1215,7 +1284,7 @@ type HardUnlink struct {
 
 func (x *HardUnlink) Reset() {
 	*x = HardUnlink{}
-	mi := &file_wire_cdc_proto_msgTypes[7]
+	mi := &file_wire_cdc_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1296,7 @@ func (x *HardUnlink) String() string {
 func (*HardUnlink) ProtoMessage() {}
 
 func (x *HardUnlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[7]
+	mi := &file_wire_cdc_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1309,7 @@ func (x *HardUnlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HardUnlink.ProtoReflect.Descriptor instead.
 func (*HardUnlink) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{7}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *HardUnlink) GetDir() uint64 {
@@ -1318,7 +1387,7 @@ type PutNode struct {
 
 func (x *PutNode) Reset() {
 	*x = PutNode{}
-	mi := &file_wire_cdc_proto_msgTypes[8]
+	mi := &file_wire_cdc_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1399,7 @@ func (x *PutNode) String() string {
 func (*PutNode) ProtoMessage() {}
 
 func (x *PutNode) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[8]
+	mi := &file_wire_cdc_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1412,7 @@ func (x *PutNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNode.ProtoReflect.Descriptor instead.
 func (*PutNode) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{8}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PutNode) GetNode() *NodeFact {
@@ -1380,7 +1449,7 @@ type NodeFact struct {
 
 func (x *NodeFact) Reset() {
 	*x = NodeFact{}
-	mi := &file_wire_cdc_proto_msgTypes[9]
+	mi := &file_wire_cdc_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1392,7 +1461,7 @@ func (x *NodeFact) String() string {
 func (*NodeFact) ProtoMessage() {}
 
 func (x *NodeFact) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[9]
+	mi := &file_wire_cdc_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1405,7 +1474,7 @@ func (x *NodeFact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFact.ProtoReflect.Descriptor instead.
 func (*NodeFact) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{9}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *NodeFact) GetId() uint64 {
@@ -1502,7 +1571,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_wire_cdc_proto_msgTypes[10]
+	mi := &file_wire_cdc_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1514,7 +1583,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[10]
+	mi := &file_wire_cdc_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +1596,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{10}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RemoveNode) GetId() uint64 {
@@ -1547,7 +1616,7 @@ type PutDisk struct {
 
 func (x *PutDisk) Reset() {
 	*x = PutDisk{}
-	mi := &file_wire_cdc_proto_msgTypes[11]
+	mi := &file_wire_cdc_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1628,7 @@ func (x *PutDisk) String() string {
 func (*PutDisk) ProtoMessage() {}
 
 func (x *PutDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[11]
+	mi := &file_wire_cdc_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1641,7 @@ func (x *PutDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDisk.ProtoReflect.Descriptor instead.
 func (*PutDisk) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{11}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PutDisk) GetDisk() *DiskFact {
@@ -1614,7 +1683,7 @@ type DiskFact struct {
 
 func (x *DiskFact) Reset() {
 	*x = DiskFact{}
-	mi := &file_wire_cdc_proto_msgTypes[12]
+	mi := &file_wire_cdc_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1695,7 @@ func (x *DiskFact) String() string {
 func (*DiskFact) ProtoMessage() {}
 
 func (x *DiskFact) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[12]
+	mi := &file_wire_cdc_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1708,7 @@ func (x *DiskFact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFact.ProtoReflect.Descriptor instead.
 func (*DiskFact) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{12}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DiskFact) GetId() uint64 {
@@ -1764,7 +1833,7 @@ type PutReplicas struct {
 
 func (x *PutReplicas) Reset() {
 	*x = PutReplicas{}
-	mi := &file_wire_cdc_proto_msgTypes[13]
+	mi := &file_wire_cdc_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1776,7 +1845,7 @@ func (x *PutReplicas) String() string {
 func (*PutReplicas) ProtoMessage() {}
 
 func (x *PutReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[13]
+	mi := &file_wire_cdc_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1789,7 +1858,7 @@ func (x *PutReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutReplicas.ProtoReflect.Descriptor instead.
 func (*PutReplicas) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{13}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PutReplicas) GetGroup() uint32 {
@@ -1850,7 +1919,7 @@ type PutCluster struct {
 
 func (x *PutCluster) Reset() {
 	*x = PutCluster{}
-	mi := &file_wire_cdc_proto_msgTypes[14]
+	mi := &file_wire_cdc_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +1931,7 @@ func (x *PutCluster) String() string {
 func (*PutCluster) ProtoMessage() {}
 
 func (x *PutCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[14]
+	mi := &file_wire_cdc_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +1944,7 @@ func (x *PutCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCluster.ProtoReflect.Descriptor instead.
 func (*PutCluster) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{14}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PutCluster) GetId() uint64 {
@@ -1938,7 +2007,7 @@ type SnapshotRemoval struct {
 
 func (x *SnapshotRemoval) Reset() {
 	*x = SnapshotRemoval{}
-	mi := &file_wire_cdc_proto_msgTypes[15]
+	mi := &file_wire_cdc_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +2019,7 @@ func (x *SnapshotRemoval) String() string {
 func (*SnapshotRemoval) ProtoMessage() {}
 
 func (x *SnapshotRemoval) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[15]
+	mi := &file_wire_cdc_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +2032,7 @@ func (x *SnapshotRemoval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRemoval.ProtoReflect.Descriptor instead.
 func (*SnapshotRemoval) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{15}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SnapshotRemoval) GetVolume() uint64 {
@@ -1993,7 +2062,7 @@ type Lineage struct {
 
 func (x *Lineage) Reset() {
 	*x = Lineage{}
-	mi := &file_wire_cdc_proto_msgTypes[16]
+	mi := &file_wire_cdc_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2074,7 @@ func (x *Lineage) String() string {
 func (*Lineage) ProtoMessage() {}
 
 func (x *Lineage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[16]
+	mi := &file_wire_cdc_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2087,7 @@ func (x *Lineage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lineage.ProtoReflect.Descriptor instead.
 func (*Lineage) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{16}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Lineage) GetAncestors() []uint64 {
@@ -2063,7 +2132,7 @@ type PutBackup struct {
 
 func (x *PutBackup) Reset() {
 	*x = PutBackup{}
-	mi := &file_wire_cdc_proto_msgTypes[17]
+	mi := &file_wire_cdc_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2075,7 +2144,7 @@ func (x *PutBackup) String() string {
 func (*PutBackup) ProtoMessage() {}
 
 func (x *PutBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[17]
+	mi := &file_wire_cdc_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2088,7 +2157,7 @@ func (x *PutBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBackup.ProtoReflect.Descriptor instead.
 func (*PutBackup) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{17}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PutBackup) GetNode() uint64 {
@@ -2130,7 +2199,7 @@ type BackupTime struct {
 
 func (x *BackupTime) Reset() {
 	*x = BackupTime{}
-	mi := &file_wire_cdc_proto_msgTypes[18]
+	mi := &file_wire_cdc_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2211,7 @@ func (x *BackupTime) String() string {
 func (*BackupTime) ProtoMessage() {}
 
 func (x *BackupTime) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[18]
+	mi := &file_wire_cdc_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2224,7 @@ func (x *BackupTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTime.ProtoReflect.Descriptor instead.
 func (*BackupTime) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{18}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BackupTime) GetFirst() int64 {
@@ -2182,7 +2251,7 @@ type Backups struct {
 
 func (x *Backups) Reset() {
 	*x = Backups{}
-	mi := &file_wire_cdc_proto_msgTypes[19]
+	mi := &file_wire_cdc_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2194,7 +2263,7 @@ func (x *Backups) String() string {
 func (*Backups) ProtoMessage() {}
 
 func (x *Backups) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[19]
+	mi := &file_wire_cdc_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2207,7 +2276,7 @@ func (x *Backups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backups.ProtoReflect.Descriptor instead.
 func (*Backups) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{19}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Backups) GetBackups() []*PutBackup {
@@ -2227,7 +2296,7 @@ type ListBackups struct {
 
 func (x *ListBackups) Reset() {
 	*x = ListBackups{}
-	mi := &file_wire_cdc_proto_msgTypes[20]
+	mi := &file_wire_cdc_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2239,7 +2308,7 @@ func (x *ListBackups) String() string {
 func (*ListBackups) ProtoMessage() {}
 
 func (x *ListBackups) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[20]
+	mi := &file_wire_cdc_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2252,7 +2321,7 @@ func (x *ListBackups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackups.ProtoReflect.Descriptor instead.
 func (*ListBackups) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{20}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListBackups) GetShard() uint32 {
@@ -2274,7 +2343,7 @@ type PutKey struct {
 
 func (x *PutKey) Reset() {
 	*x = PutKey{}
-	mi := &file_wire_cdc_proto_msgTypes[21]
+	mi := &file_wire_cdc_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2286,7 +2355,7 @@ func (x *PutKey) String() string {
 func (*PutKey) ProtoMessage() {}
 
 func (x *PutKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[21]
+	mi := &file_wire_cdc_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2299,7 +2368,7 @@ func (x *PutKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutKey.ProtoReflect.Descriptor instead.
 func (*PutKey) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PutKey) GetKey() *KeyFact {
@@ -2331,7 +2400,7 @@ type KeyFact struct {
 
 func (x *KeyFact) Reset() {
 	*x = KeyFact{}
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2343,7 +2412,7 @@ func (x *KeyFact) String() string {
 func (*KeyFact) ProtoMessage() {}
 
 func (x *KeyFact) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2356,7 +2425,7 @@ func (x *KeyFact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyFact.ProtoReflect.Descriptor instead.
 func (*KeyFact) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *KeyFact) GetId() uint64 {
@@ -2429,7 +2498,7 @@ type CdcQuery struct {
 
 func (x *CdcQuery) Reset() {
 	*x = CdcQuery{}
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2510,7 @@ func (x *CdcQuery) String() string {
 func (*CdcQuery) ProtoMessage() {}
 
 func (x *CdcQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2523,7 @@ func (x *CdcQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcQuery.ProtoReflect.Descriptor instead.
 func (*CdcQuery) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CdcQuery) GetQuery() isCdcQuery_Query {
@@ -2619,7 +2688,7 @@ type ListVolumes struct {
 
 func (x *ListVolumes) Reset() {
 	*x = ListVolumes{}
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2631,7 +2700,7 @@ func (x *ListVolumes) String() string {
 func (*ListVolumes) ProtoMessage() {}
 
 func (x *ListVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2644,7 +2713,7 @@ func (x *ListVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumes.ProtoReflect.Descriptor instead.
 func (*ListVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
 }
 
 type CdcAnswer struct {
@@ -2666,7 +2735,7 @@ type CdcAnswer struct {
 
 func (x *CdcAnswer) Reset() {
 	*x = CdcAnswer{}
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2678,7 +2747,7 @@ func (x *CdcAnswer) String() string {
 func (*CdcAnswer) ProtoMessage() {}
 
 func (x *CdcAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2691,7 +2760,7 @@ func (x *CdcAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcAnswer.ProtoReflect.Descriptor instead.
 func (*CdcAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CdcAnswer) GetError() *Error {
@@ -2781,7 +2850,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +2862,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +2875,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListKeys) GetIds() []uint64 {
@@ -2827,7 +2896,7 @@ type GetFacts struct {
 
 func (x *GetFacts) Reset() {
 	*x = GetFacts{}
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2839,7 +2908,7 @@ func (x *GetFacts) String() string {
 func (*GetFacts) ProtoMessage() {}
 
 func (x *GetFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2852,7 +2921,7 @@ func (x *GetFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFacts.ProtoReflect.Descriptor instead.
 func (*GetFacts) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetFacts) GetDeltas() bool {
@@ -2884,7 +2953,7 @@ type FactsDelta struct {
 
 func (x *FactsDelta) Reset() {
 	*x = FactsDelta{}
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2896,7 +2965,7 @@ func (x *FactsDelta) String() string {
 func (*FactsDelta) ProtoMessage() {}
 
 func (x *FactsDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2909,7 +2978,7 @@ func (x *FactsDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactsDelta.ProtoReflect.Descriptor instead.
 func (*FactsDelta) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FactsDelta) GetDigest() []byte {
@@ -2967,7 +3036,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_wire_cdc_proto_msgTypes[29]
+	mi := &file_wire_cdc_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2979,7 +3048,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[29]
+	mi := &file_wire_cdc_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2992,7 +3061,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{29}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Facts) GetCluster() uint64 {
@@ -3088,7 +3157,7 @@ type GetParent struct {
 
 func (x *GetParent) Reset() {
 	*x = GetParent{}
-	mi := &file_wire_cdc_proto_msgTypes[30]
+	mi := &file_wire_cdc_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3169,7 @@ func (x *GetParent) String() string {
 func (*GetParent) ProtoMessage() {}
 
 func (x *GetParent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[30]
+	mi := &file_wire_cdc_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3182,7 @@ func (x *GetParent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetParent.ProtoReflect.Descriptor instead.
 func (*GetParent) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{30}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetParent) GetDir() uint64 {
@@ -3131,7 +3200,7 @@ type CdcStat struct {
 
 func (x *CdcStat) Reset() {
 	*x = CdcStat{}
-	mi := &file_wire_cdc_proto_msgTypes[31]
+	mi := &file_wire_cdc_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3143,7 +3212,7 @@ func (x *CdcStat) String() string {
 func (*CdcStat) ProtoMessage() {}
 
 func (x *CdcStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[31]
+	mi := &file_wire_cdc_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3156,7 +3225,7 @@ func (x *CdcStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStat.ProtoReflect.Descriptor instead.
 func (*CdcStat) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{31}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{32}
 }
 
 type CdcStatAnswer struct {
@@ -3175,7 +3244,7 @@ type CdcStatAnswer struct {
 
 func (x *CdcStatAnswer) Reset() {
 	*x = CdcStatAnswer{}
-	mi := &file_wire_cdc_proto_msgTypes[32]
+	mi := &file_wire_cdc_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3187,7 +3256,7 @@ func (x *CdcStatAnswer) String() string {
 func (*CdcStatAnswer) ProtoMessage() {}
 
 func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[32]
+	mi := &file_wire_cdc_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3200,7 +3269,7 @@ func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStatAnswer.ProtoReflect.Descriptor instead.
 func (*CdcStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{32}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CdcStatAnswer) GetRunning() uint64 {
@@ -3277,13 +3346,15 @@ type CdcEntry struct {
 	ExpireSnapshots bool   `protobuf:"varint,11,opt,name=expire_snapshots,json=expireSnapshots,proto3" json:"expire_snapshots,omitempty"`
 	SkipSchedules   bool   `protobuf:"varint,12,opt,name=skip_schedules,json=skipSchedules,proto3" json:"skip_schedules,omitempty"` // with commit_epoch: schedules neither create nor prune snapshots. Since version 16
 	Avoid           []byte `protobuf:"bytes,13,opt,name=avoid,proto3" json:"avoid,omitempty"`                                       // a byte for each shard in which new directories get no ids. Since version 30
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// With commit_epoch: roots of requests and schedules that their shards have removed, sorted. Since version 33.
+	RemovedRoots  []uint64 `protobuf:"fixed64,14,rep,packed,name=removed_roots,json=removedRoots,proto3" json:"removed_roots,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CdcEntry) Reset() {
 	*x = CdcEntry{}
-	mi := &file_wire_cdc_proto_msgTypes[33]
+	mi := &file_wire_cdc_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3295,7 +3366,7 @@ func (x *CdcEntry) String() string {
 func (*CdcEntry) ProtoMessage() {}
 
 func (x *CdcEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[33]
+	mi := &file_wire_cdc_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3308,7 +3379,7 @@ func (x *CdcEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcEntry.ProtoReflect.Descriptor instead.
 func (*CdcEntry) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{33}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CdcEntry) GetClock() int64 {
@@ -3402,6 +3473,13 @@ func (x *CdcEntry) GetAvoid() []byte {
 	return nil
 }
 
+func (x *CdcEntry) GetRemovedRoots() []uint64 {
+	if x != nil {
+		return x.RemovedRoots
+	}
+	return nil
+}
+
 type CdcDone struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Transaction   uint64                 `protobuf:"varint,1,opt,name=transaction,proto3" json:"transaction,omitempty"`
@@ -3412,7 +3490,7 @@ type CdcDone struct {
 
 func (x *CdcDone) Reset() {
 	*x = CdcDone{}
-	mi := &file_wire_cdc_proto_msgTypes[34]
+	mi := &file_wire_cdc_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3424,7 +3502,7 @@ func (x *CdcDone) String() string {
 func (*CdcDone) ProtoMessage() {}
 
 func (x *CdcDone) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[34]
+	mi := &file_wire_cdc_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3437,7 +3515,7 @@ func (x *CdcDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcDone.ProtoReflect.Descriptor instead.
 func (*CdcDone) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{34}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CdcDone) GetTransaction() uint64 {
@@ -3465,13 +3543,14 @@ type CdcTransaction struct {
 	OneStep       bool                   `protobuf:"varint,6,opt,name=one_step,json=oneStep,proto3" json:"one_step,omitempty"`          // its directories are in one shard, and one step does it all. Since version 9
 	Volume        uint64                 `protobuf:"fixed64,7,opt,name=volume,proto3" json:"volume,omitempty"`                          // of the directories whose names it changes. Since version 15
 	PlacesLink    bool                   `protobuf:"varint,8,opt,name=places_link,json=placesLink,proto3" json:"places_link,omitempty"` // its SettleStub has the place of the link. Since version 28
+	Moves         bool                   `protobuf:"varint,9,opt,name=moves,proto3" json:"moves,omitempty"`                             // resurrect: the parent map still had the directory, which so moves. Since version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CdcTransaction) Reset() {
 	*x = CdcTransaction{}
-	mi := &file_wire_cdc_proto_msgTypes[35]
+	mi := &file_wire_cdc_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3483,7 +3562,7 @@ func (x *CdcTransaction) String() string {
 func (*CdcTransaction) ProtoMessage() {}
 
 func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[35]
+	mi := &file_wire_cdc_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3496,7 +3575,7 @@ func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcTransaction.ProtoReflect.Descriptor instead.
 func (*CdcTransaction) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{35}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CdcTransaction) GetRequest() *CdcRequest {
@@ -3555,6 +3634,13 @@ func (x *CdcTransaction) GetPlacesLink() bool {
 	return false
 }
 
+func (x *CdcTransaction) GetMoves() bool {
+	if x != nil {
+		return x.Moves
+	}
+	return false
+}
+
 type CdcState struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Version         uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // the newest version among the entries that produced this state
@@ -3573,7 +3659,7 @@ type CdcState struct {
 
 func (x *CdcState) Reset() {
 	*x = CdcState{}
-	mi := &file_wire_cdc_proto_msgTypes[36]
+	mi := &file_wire_cdc_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3585,7 +3671,7 @@ func (x *CdcState) String() string {
 func (*CdcState) ProtoMessage() {}
 
 func (x *CdcState) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[36]
+	mi := &file_wire_cdc_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3598,7 +3684,7 @@ func (x *CdcState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcState.ProtoReflect.Descriptor instead.
 func (*CdcState) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{36}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CdcState) GetVersion() uint32 {
@@ -3684,7 +3770,7 @@ type SnapshotState struct {
 
 func (x *SnapshotState) Reset() {
 	*x = SnapshotState{}
-	mi := &file_wire_cdc_proto_msgTypes[37]
+	mi := &file_wire_cdc_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3696,7 +3782,7 @@ func (x *SnapshotState) String() string {
 func (*SnapshotState) ProtoMessage() {}
 
 func (x *SnapshotState) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[37]
+	mi := &file_wire_cdc_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3709,7 +3795,7 @@ func (x *SnapshotState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotState.ProtoReflect.Descriptor instead.
 func (*SnapshotState) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{37}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SnapshotState) GetEpoch() uint64 {
@@ -3751,7 +3837,7 @@ var File_wire_cdc_proto protoreflect.FileDescriptor
 
 const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
-	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x11wire/mirror.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\x1a\x13wire/snapshot.proto\"\x90\x0e\n" +
+	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x11wire/mirror.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\x1a\x13wire/snapshot.proto\"\xd3\x0e\n" +
 	"\n" +
 	"CdcRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
@@ -3771,7 +3857,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\tlink_file\x18\x0f \x01(\v2\x13.eggs.wire.LinkFileH\x00R\blinkFile\x128\n" +
 	"\vanchor_file\x18\x10 \x01(\v2\x15.eggs.wire.AnchorFileH\x00R\n" +
 	"anchorFile\x12/\n" +
-	"\badd_link\x18\x11 \x01(\v2\x12.eggs.wire.AddLinkH\x00R\aaddLink\x12/\n" +
+	"\badd_link\x18\x11 \x01(\v2\x12.eggs.wire.AddLinkH\x00R\aaddLink\x12A\n" +
+	"\x0eforget_removed\x18\x12 \x01(\v2\x18.eggs.wire.ForgetRemovedH\x00R\rforgetRemoved\x12/\n" +
 	"\bput_node\x18\x14 \x01(\v2\x12.eggs.wire.PutNodeH\x00R\aputNode\x12/\n" +
 	"\bput_disk\x18\x15 \x01(\v2\x12.eggs.wire.PutDiskH\x00R\aputDisk\x12;\n" +
 	"\fput_replicas\x18\x16 \x01(\v2\x16.eggs.wire.PutReplicasH\x00R\vputReplicas\x128\n" +
@@ -3798,7 +3885,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x03key\x18\x1d \x01(\x06R\x03key\x12!\n" +
 	"\fmirror_token\x18# \x01(\x06R\vmirrorToken\x12&\n" +
 	"\x05actor\x18$ \x01(\v2\x10.eggs.wire.ActorR\x05actorB\x04\n" +
-	"\x02op\"\xb1\x03\n" +
+	"\x02op\"\xe7\x03\n" +
 	"\bCdcReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x0e\n" +
@@ -3814,7 +3901,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	" \x01(\v2\x18.eggs.wire.NamedSnapshotR\bsnapshot\x12)\n" +
 	"\x06mirror\x18\v \x01(\v2\x11.eggs.wire.MirrorR\x06mirror\x12.\n" +
 	"\n" +
-	"new_places\x18\f \x03(\v2\x0f.eggs.wire.LinkR\tnewPlaces\"\xbd\x02\n" +
+	"new_places\x18\f \x03(\v2\x0f.eggs.wire.LinkR\tnewPlaces\x124\n" +
+	"\tforgotten\x18\r \x01(\v2\x16.eggs.wire.RemovedDirsR\tforgotten\"\xbd\x02\n" +
 	"\x05Mkdir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3861,7 +3949,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x12ResurrectDirectory\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\x81\x02\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"!\n" +
+	"\rForgetRemoved\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\x81\x02\n" +
 	"\n" +
 	"HardUnlink\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -4039,7 +4129,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\bsessions\x18\x05 \x01(\x04R\bsessions\x12\"\n" +
 	"\roldest_age_ns\x18\x06 \x01(\x03R\voldestAgeNs\x12!\n" +
 	"\fsince_oldest\x18\a \x01(\x04R\vsinceOldest\x12\x16\n" +
-	"\x06window\x18\b \x01(\x04R\x06window\"\xa4\x03\n" +
+	"\x06window\x18\b \x01(\x04R\x06window\"\xc9\x03\n" +
 	"\bCdcEntry\x12\x14\n" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12+\n" +
@@ -4055,10 +4145,11 @@ const file_wire_cdc_proto_rawDesc = "" +
 	" \x01(\x04R\fabandonEpoch\x12)\n" +
 	"\x10expire_snapshots\x18\v \x01(\bR\x0fexpireSnapshots\x12%\n" +
 	"\x0eskip_schedules\x18\f \x01(\bR\rskipSchedules\x12\x14\n" +
-	"\x05avoid\x18\r \x01(\fR\x05avoid\"V\n" +
+	"\x05avoid\x18\r \x01(\fR\x05avoid\x12#\n" +
+	"\rremoved_roots\x18\x0e \x03(\x06R\fremovedRoots\"V\n" +
 	"\aCdcDone\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12)\n" +
-	"\x05reply\x18\x02 \x01(\v2\x13.eggs.wire.CdcReplyR\x05reply\"\xe9\x01\n" +
+	"\x05reply\x18\x02 \x01(\v2\x13.eggs.wire.CdcReplyR\x05reply\"\xff\x01\n" +
 	"\x0eCdcTransaction\x12/\n" +
 	"\arequest\x18\x01 \x01(\v2\x15.eggs.wire.CdcRequestR\arequest\x12\x14\n" +
 	"\x05begun\x18\x02 \x01(\x03R\x05begun\x12\x0e\n" +
@@ -4068,7 +4159,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\bone_step\x18\x06 \x01(\bR\aoneStep\x12\x16\n" +
 	"\x06volume\x18\a \x01(\x06R\x06volume\x12\x1f\n" +
 	"\vplaces_link\x18\b \x01(\bR\n" +
-	"placesLink\"\xd1\x02\n" +
+	"placesLink\x12\x14\n" +
+	"\x05moves\x18\t \x01(\bR\x05moves\"\xd1\x02\n" +
 	"\bCdcState\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12)\n" +
@@ -4102,7 +4194,7 @@ func file_wire_cdc_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cdc_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_wire_cdc_proto_goTypes = []any{
 	(PutCluster_Rebalance)(0),  // 0: eggs.wire.PutCluster.Rebalance
 	(*CdcRequest)(nil),         // 1: eggs.wire.CdcRequest
@@ -4112,148 +4204,152 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*RenameFile)(nil),         // 5: eggs.wire.RenameFile
 	(*RenameDirectory)(nil),    // 6: eggs.wire.RenameDirectory
 	(*ResurrectDirectory)(nil), // 7: eggs.wire.ResurrectDirectory
-	(*HardUnlink)(nil),         // 8: eggs.wire.HardUnlink
-	(*PutNode)(nil),            // 9: eggs.wire.PutNode
-	(*NodeFact)(nil),           // 10: eggs.wire.NodeFact
-	(*RemoveNode)(nil),         // 11: eggs.wire.RemoveNode
-	(*PutDisk)(nil),            // 12: eggs.wire.PutDisk
-	(*DiskFact)(nil),           // 13: eggs.wire.DiskFact
-	(*PutReplicas)(nil),        // 14: eggs.wire.PutReplicas
-	(*PutCluster)(nil),         // 15: eggs.wire.PutCluster
-	(*SnapshotRemoval)(nil),    // 16: eggs.wire.SnapshotRemoval
-	(*Lineage)(nil),            // 17: eggs.wire.Lineage
-	(*PutBackup)(nil),          // 18: eggs.wire.PutBackup
-	(*BackupTime)(nil),         // 19: eggs.wire.BackupTime
-	(*Backups)(nil),            // 20: eggs.wire.Backups
-	(*ListBackups)(nil),        // 21: eggs.wire.ListBackups
-	(*PutKey)(nil),             // 22: eggs.wire.PutKey
-	(*KeyFact)(nil),            // 23: eggs.wire.KeyFact
-	(*CdcQuery)(nil),           // 24: eggs.wire.CdcQuery
-	(*ListVolumes)(nil),        // 25: eggs.wire.ListVolumes
-	(*CdcAnswer)(nil),          // 26: eggs.wire.CdcAnswer
-	(*ListKeys)(nil),           // 27: eggs.wire.ListKeys
-	(*GetFacts)(nil),           // 28: eggs.wire.GetFacts
-	(*FactsDelta)(nil),         // 29: eggs.wire.FactsDelta
-	(*Facts)(nil),              // 30: eggs.wire.Facts
-	(*GetParent)(nil),          // 31: eggs.wire.GetParent
-	(*CdcStat)(nil),            // 32: eggs.wire.CdcStat
-	(*CdcStatAnswer)(nil),      // 33: eggs.wire.CdcStatAnswer
-	(*CdcEntry)(nil),           // 34: eggs.wire.CdcEntry
-	(*CdcDone)(nil),            // 35: eggs.wire.CdcDone
-	(*CdcTransaction)(nil),     // 36: eggs.wire.CdcTransaction
-	(*CdcState)(nil),           // 37: eggs.wire.CdcState
-	(*SnapshotState)(nil),      // 38: eggs.wire.SnapshotState
-	(*OpenSession)(nil),        // 39: eggs.wire.OpenSession
-	(*DeleteVersion)(nil),      // 40: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 41: eggs.wire.SetObjectLock
-	(*LinkFile)(nil),           // 42: eggs.wire.LinkFile
-	(*AnchorFile)(nil),         // 43: eggs.wire.AnchorFile
-	(*AddLink)(nil),            // 44: eggs.wire.AddLink
-	(*MakeSnapshot)(nil),       // 45: eggs.wire.MakeSnapshot
-	(*RemoveSnapshot)(nil),     // 46: eggs.wire.RemoveSnapshot
-	(*HoldSnapshot)(nil),       // 47: eggs.wire.HoldSnapshot
-	(*SnapshotSchedule)(nil),   // 48: eggs.wire.SnapshotSchedule
-	(*PutMirror)(nil),          // 49: eggs.wire.PutMirror
-	(*RegistrationId)(nil),     // 50: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 51: eggs.wire.Confinement
-	(*Actor)(nil),              // 52: eggs.wire.Actor
-	(*Error)(nil),              // 53: eggs.wire.Error
-	(*Stub)(nil),               // 54: eggs.wire.Stub
-	(*EndedLink)(nil),          // 55: eggs.wire.EndedLink
-	(*NamedSnapshot)(nil),      // 56: eggs.wire.NamedSnapshot
-	(*Mirror)(nil),             // 57: eggs.wire.Mirror
-	(*Link)(nil),               // 58: eggs.wire.Link
-	(*Delegate)(nil),           // 59: eggs.wire.Delegate
-	(*Policies)(nil),           // 60: eggs.wire.Policies
-	(*NamedValue)(nil),         // 61: eggs.wire.NamedValue
-	(*ObjectLock)(nil),         // 62: eggs.wire.ObjectLock
-	(*Clearance)(nil),          // 63: eggs.wire.Clearance
-	(*CheckShard)(nil),         // 64: eggs.wire.CheckShard
-	(*ListNamedSnapshots)(nil), // 65: eggs.wire.ListNamedSnapshots
-	(*ListMirrors)(nil),        // 66: eggs.wire.ListMirrors
-	(*Faults)(nil),             // 67: eggs.wire.Faults
-	(*SnapshotCatalog)(nil),    // 68: eggs.wire.SnapshotCatalog
+	(*ForgetRemoved)(nil),      // 8: eggs.wire.ForgetRemoved
+	(*HardUnlink)(nil),         // 9: eggs.wire.HardUnlink
+	(*PutNode)(nil),            // 10: eggs.wire.PutNode
+	(*NodeFact)(nil),           // 11: eggs.wire.NodeFact
+	(*RemoveNode)(nil),         // 12: eggs.wire.RemoveNode
+	(*PutDisk)(nil),            // 13: eggs.wire.PutDisk
+	(*DiskFact)(nil),           // 14: eggs.wire.DiskFact
+	(*PutReplicas)(nil),        // 15: eggs.wire.PutReplicas
+	(*PutCluster)(nil),         // 16: eggs.wire.PutCluster
+	(*SnapshotRemoval)(nil),    // 17: eggs.wire.SnapshotRemoval
+	(*Lineage)(nil),            // 18: eggs.wire.Lineage
+	(*PutBackup)(nil),          // 19: eggs.wire.PutBackup
+	(*BackupTime)(nil),         // 20: eggs.wire.BackupTime
+	(*Backups)(nil),            // 21: eggs.wire.Backups
+	(*ListBackups)(nil),        // 22: eggs.wire.ListBackups
+	(*PutKey)(nil),             // 23: eggs.wire.PutKey
+	(*KeyFact)(nil),            // 24: eggs.wire.KeyFact
+	(*CdcQuery)(nil),           // 25: eggs.wire.CdcQuery
+	(*ListVolumes)(nil),        // 26: eggs.wire.ListVolumes
+	(*CdcAnswer)(nil),          // 27: eggs.wire.CdcAnswer
+	(*ListKeys)(nil),           // 28: eggs.wire.ListKeys
+	(*GetFacts)(nil),           // 29: eggs.wire.GetFacts
+	(*FactsDelta)(nil),         // 30: eggs.wire.FactsDelta
+	(*Facts)(nil),              // 31: eggs.wire.Facts
+	(*GetParent)(nil),          // 32: eggs.wire.GetParent
+	(*CdcStat)(nil),            // 33: eggs.wire.CdcStat
+	(*CdcStatAnswer)(nil),      // 34: eggs.wire.CdcStatAnswer
+	(*CdcEntry)(nil),           // 35: eggs.wire.CdcEntry
+	(*CdcDone)(nil),            // 36: eggs.wire.CdcDone
+	(*CdcTransaction)(nil),     // 37: eggs.wire.CdcTransaction
+	(*CdcState)(nil),           // 38: eggs.wire.CdcState
+	(*SnapshotState)(nil),      // 39: eggs.wire.SnapshotState
+	(*OpenSession)(nil),        // 40: eggs.wire.OpenSession
+	(*DeleteVersion)(nil),      // 41: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 42: eggs.wire.SetObjectLock
+	(*LinkFile)(nil),           // 43: eggs.wire.LinkFile
+	(*AnchorFile)(nil),         // 44: eggs.wire.AnchorFile
+	(*AddLink)(nil),            // 45: eggs.wire.AddLink
+	(*MakeSnapshot)(nil),       // 46: eggs.wire.MakeSnapshot
+	(*RemoveSnapshot)(nil),     // 47: eggs.wire.RemoveSnapshot
+	(*HoldSnapshot)(nil),       // 48: eggs.wire.HoldSnapshot
+	(*SnapshotSchedule)(nil),   // 49: eggs.wire.SnapshotSchedule
+	(*PutMirror)(nil),          // 50: eggs.wire.PutMirror
+	(*RegistrationId)(nil),     // 51: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 52: eggs.wire.Confinement
+	(*Actor)(nil),              // 53: eggs.wire.Actor
+	(*Error)(nil),              // 54: eggs.wire.Error
+	(*Stub)(nil),               // 55: eggs.wire.Stub
+	(*EndedLink)(nil),          // 56: eggs.wire.EndedLink
+	(*NamedSnapshot)(nil),      // 57: eggs.wire.NamedSnapshot
+	(*Mirror)(nil),             // 58: eggs.wire.Mirror
+	(*Link)(nil),               // 59: eggs.wire.Link
+	(*RemovedDirs)(nil),        // 60: eggs.wire.RemovedDirs
+	(*Delegate)(nil),           // 61: eggs.wire.Delegate
+	(*Policies)(nil),           // 62: eggs.wire.Policies
+	(*NamedValue)(nil),         // 63: eggs.wire.NamedValue
+	(*ObjectLock)(nil),         // 64: eggs.wire.ObjectLock
+	(*Clearance)(nil),          // 65: eggs.wire.Clearance
+	(*CheckShard)(nil),         // 66: eggs.wire.CheckShard
+	(*ListNamedSnapshots)(nil), // 67: eggs.wire.ListNamedSnapshots
+	(*ListMirrors)(nil),        // 68: eggs.wire.ListMirrors
+	(*Faults)(nil),             // 69: eggs.wire.Faults
+	(*SnapshotCatalog)(nil),    // 70: eggs.wire.SnapshotCatalog
 }
 var file_wire_cdc_proto_depIdxs = []int32{
-	39, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
+	40, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
 	3,  // 1: eggs.wire.CdcRequest.mkdir:type_name -> eggs.wire.Mkdir
 	4,  // 2: eggs.wire.CdcRequest.rmdir:type_name -> eggs.wire.Rmdir
 	5,  // 3: eggs.wire.CdcRequest.rename_file:type_name -> eggs.wire.RenameFile
-	8,  // 4: eggs.wire.CdcRequest.hard_unlink:type_name -> eggs.wire.HardUnlink
+	9,  // 4: eggs.wire.CdcRequest.hard_unlink:type_name -> eggs.wire.HardUnlink
 	6,  // 5: eggs.wire.CdcRequest.rename_directory:type_name -> eggs.wire.RenameDirectory
 	7,  // 6: eggs.wire.CdcRequest.resurrect_directory:type_name -> eggs.wire.ResurrectDirectory
-	40, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
-	41, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	42, // 9: eggs.wire.CdcRequest.link_file:type_name -> eggs.wire.LinkFile
-	43, // 10: eggs.wire.CdcRequest.anchor_file:type_name -> eggs.wire.AnchorFile
-	44, // 11: eggs.wire.CdcRequest.add_link:type_name -> eggs.wire.AddLink
-	9,  // 12: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
-	12, // 13: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
-	14, // 14: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
-	11, // 15: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
-	15, // 16: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
-	22, // 17: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
-	45, // 18: eggs.wire.CdcRequest.make_snapshot:type_name -> eggs.wire.MakeSnapshot
-	46, // 19: eggs.wire.CdcRequest.remove_snapshot:type_name -> eggs.wire.RemoveSnapshot
-	47, // 20: eggs.wire.CdcRequest.hold_snapshot:type_name -> eggs.wire.HoldSnapshot
-	48, // 21: eggs.wire.CdcRequest.schedule_snapshots:type_name -> eggs.wire.SnapshotSchedule
-	49, // 22: eggs.wire.CdcRequest.put_mirror:type_name -> eggs.wire.PutMirror
-	18, // 23: eggs.wire.CdcRequest.put_backup:type_name -> eggs.wire.PutBackup
-	50, // 24: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
-	51, // 25: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
-	52, // 26: eggs.wire.CdcRequest.actor:type_name -> eggs.wire.Actor
-	53, // 27: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	54, // 28: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
-	55, // 29: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
-	56, // 30: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
-	57, // 31: eggs.wire.CdcReply.mirror:type_name -> eggs.wire.Mirror
-	58, // 32: eggs.wire.CdcReply.new_places:type_name -> eggs.wire.Link
-	59, // 33: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
-	60, // 34: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
-	61, // 35: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
-	62, // 36: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
-	63, // 37: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
-	10, // 38: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
-	13, // 39: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	17, // 40: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
-	0,  // 41: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
-	16, // 42: eggs.wire.PutCluster.removals:type_name -> eggs.wire.SnapshotRemoval
-	19, // 43: eggs.wire.PutBackup.times:type_name -> eggs.wire.BackupTime
-	18, // 44: eggs.wire.Backups.backups:type_name -> eggs.wire.PutBackup
-	23, // 45: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	28, // 46: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	31, // 47: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	32, // 48: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	64, // 49: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	27, // 50: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	25, // 51: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
-	65, // 52: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
-	66, // 53: eggs.wire.CdcQuery.list_mirrors:type_name -> eggs.wire.ListMirrors
-	21, // 54: eggs.wire.CdcQuery.list_backups:type_name -> eggs.wire.ListBackups
-	51, // 55: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
-	53, // 56: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	30, // 57: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	33, // 58: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	67, // 59: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	23, // 60: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	29, // 61: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
-	68, // 62: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
-	57, // 63: eggs.wire.CdcAnswer.mirrors:type_name -> eggs.wire.Mirror
-	19, // 64: eggs.wire.CdcAnswer.backups:type_name -> eggs.wire.BackupTime
-	10, // 65: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	13, // 66: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	14, // 67: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	16, // 68: eggs.wire.Facts.removals:type_name -> eggs.wire.SnapshotRemoval
-	1,  // 69: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	35, // 70: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	2,  // 71: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	1,  // 72: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	38, // 73: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
-	74, // [74:74] is the sub-list for method output_type
-	74, // [74:74] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	41, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
+	42, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	43, // 9: eggs.wire.CdcRequest.link_file:type_name -> eggs.wire.LinkFile
+	44, // 10: eggs.wire.CdcRequest.anchor_file:type_name -> eggs.wire.AnchorFile
+	45, // 11: eggs.wire.CdcRequest.add_link:type_name -> eggs.wire.AddLink
+	8,  // 12: eggs.wire.CdcRequest.forget_removed:type_name -> eggs.wire.ForgetRemoved
+	10, // 13: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
+	13, // 14: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
+	15, // 15: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
+	12, // 16: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
+	16, // 17: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
+	23, // 18: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
+	46, // 19: eggs.wire.CdcRequest.make_snapshot:type_name -> eggs.wire.MakeSnapshot
+	47, // 20: eggs.wire.CdcRequest.remove_snapshot:type_name -> eggs.wire.RemoveSnapshot
+	48, // 21: eggs.wire.CdcRequest.hold_snapshot:type_name -> eggs.wire.HoldSnapshot
+	49, // 22: eggs.wire.CdcRequest.schedule_snapshots:type_name -> eggs.wire.SnapshotSchedule
+	50, // 23: eggs.wire.CdcRequest.put_mirror:type_name -> eggs.wire.PutMirror
+	19, // 24: eggs.wire.CdcRequest.put_backup:type_name -> eggs.wire.PutBackup
+	51, // 25: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
+	52, // 26: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
+	53, // 27: eggs.wire.CdcRequest.actor:type_name -> eggs.wire.Actor
+	54, // 28: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	55, // 29: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
+	56, // 30: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
+	57, // 31: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
+	58, // 32: eggs.wire.CdcReply.mirror:type_name -> eggs.wire.Mirror
+	59, // 33: eggs.wire.CdcReply.new_places:type_name -> eggs.wire.Link
+	60, // 34: eggs.wire.CdcReply.forgotten:type_name -> eggs.wire.RemovedDirs
+	61, // 35: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	62, // 36: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
+	63, // 37: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
+	64, // 38: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
+	65, // 39: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
+	11, // 40: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
+	14, // 41: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
+	18, // 42: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	0,  // 43: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
+	17, // 44: eggs.wire.PutCluster.removals:type_name -> eggs.wire.SnapshotRemoval
+	20, // 45: eggs.wire.PutBackup.times:type_name -> eggs.wire.BackupTime
+	19, // 46: eggs.wire.Backups.backups:type_name -> eggs.wire.PutBackup
+	24, // 47: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	29, // 48: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	32, // 49: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	33, // 50: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	66, // 51: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	28, // 52: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	26, // 53: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
+	67, // 54: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
+	68, // 55: eggs.wire.CdcQuery.list_mirrors:type_name -> eggs.wire.ListMirrors
+	22, // 56: eggs.wire.CdcQuery.list_backups:type_name -> eggs.wire.ListBackups
+	52, // 57: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
+	54, // 58: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	31, // 59: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	34, // 60: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	69, // 61: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	24, // 62: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	30, // 63: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	70, // 64: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
+	58, // 65: eggs.wire.CdcAnswer.mirrors:type_name -> eggs.wire.Mirror
+	20, // 66: eggs.wire.CdcAnswer.backups:type_name -> eggs.wire.BackupTime
+	11, // 67: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	14, // 68: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	15, // 69: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	17, // 70: eggs.wire.Facts.removals:type_name -> eggs.wire.SnapshotRemoval
+	1,  // 71: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	36, // 72: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	2,  // 73: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	1,  // 74: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	39, // 75: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
+	76, // [76:76] is the sub-list for method output_type
+	76, // [76:76] is the sub-list for method input_type
+	76, // [76:76] is the sub-list for extension type_name
+	76, // [76:76] is the sub-list for extension extendee
+	0,  // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -4279,6 +4375,7 @@ func file_wire_cdc_proto_init() {
 		(*CdcRequest_LinkFile)(nil),
 		(*CdcRequest_AnchorFile)(nil),
 		(*CdcRequest_AddLink)(nil),
+		(*CdcRequest_ForgetRemoved)(nil),
 		(*CdcRequest_PutNode)(nil),
 		(*CdcRequest_PutDisk)(nil),
 		(*CdcRequest_PutReplicas)(nil),
@@ -4292,7 +4389,7 @@ func file_wire_cdc_proto_init() {
 		(*CdcRequest_PutMirror)(nil),
 		(*CdcRequest_PutBackup)(nil),
 	}
-	file_wire_cdc_proto_msgTypes[23].OneofWrappers = []any{
+	file_wire_cdc_proto_msgTypes[24].OneofWrappers = []any{
 		(*CdcQuery_GetFacts)(nil),
 		(*CdcQuery_GetParent)(nil),
 		(*CdcQuery_CdcStat)(nil),
@@ -4309,7 +4406,7 @@ func file_wire_cdc_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cdc_proto_rawDesc), len(file_wire_cdc_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -418,6 +418,7 @@ type Survey struct {
 	// epoch that it has opened, and those of its snapshots.
 	Epoch         uint64   `protobuf:"varint,22,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	PinnedEpochs  []uint64 `protobuf:"varint,23,rep,packed,name=pinned_epochs,json=pinnedEpochs,proto3" json:"pinned_epochs,omitempty"`
+	Unforgotten   []uint64 `protobuf:"fixed64,24,rep,packed,name=unforgotten,proto3" json:"unforgotten,omitempty"` // of a shard: what TakeRemoved would take. Since version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -609,6 +610,13 @@ func (x *Survey) GetEpoch() uint64 {
 func (x *Survey) GetPinnedEpochs() []uint64 {
 	if x != nil {
 		return x.PinnedEpochs
+	}
+	return nil
+}
+
+func (x *Survey) GetUnforgotten() []uint64 {
+	if x != nil {
+		return x.Unforgotten
 	}
 	return nil
 }
@@ -1209,7 +1217,7 @@ const file_wire_cut_proto_rawDesc = "" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\rR\x05group\x12\x14\n" +
 	"\x05parts\x18\x03 \x01(\rR\x05parts\x12\x12\n" +
-	"\x04find\x18\x04 \x03(\x06R\x04find\"\xdc\x05\n" +
+	"\x04find\x18\x04 \x03(\x06R\x04find\"\xfe\x05\n" +
 	"\x06Survey\x12(\n" +
 	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\x12\x12\n" +
 	"\x04dirs\x18\x02 \x03(\x06R\x04dirs\x12\x16\n" +
@@ -1238,7 +1246,8 @@ const file_wire_cut_proto_rawDesc = "" +
 	"\flink_volumes\x18\x14 \x03(\x06R\vlinkVolumes\x12#\n" +
 	"\rloose_volumes\x18\x15 \x03(\x06R\flooseVolumes\x12\x14\n" +
 	"\x05epoch\x18\x16 \x01(\x04R\x05epoch\x12#\n" +
-	"\rpinned_epochs\x18\x17 \x03(\x04R\fpinnedEpochs\"\xc6\x01\n" +
+	"\rpinned_epochs\x18\x17 \x03(\x04R\fpinnedEpochs\x12 \n" +
+	"\vunforgotten\x18\x18 \x03(\x06R\vunforgotten\"\xc6\x01\n" +
 	"\n" +
 	"SurveyLink\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.eggs.wire.SurveyLink.KindR\x04kind\x12\x12\n" +

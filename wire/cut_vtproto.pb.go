@@ -302,6 +302,14 @@ func (m *Survey) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.Unforgotten) > 0 {
+		i = protohelpers.EncodePackedFixed64(dAtA, i, m.Unforgotten)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Unforgotten)*8))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xc2
+	}
 	if len(m.PinnedEpochs) > 0 {
 		end := i
 		i = protohelpers.EncodePackedVarints(dAtA, i, m.PinnedEpochs)
@@ -1181,6 +1189,9 @@ func (m *Survey) SizeVT() (n int) {
 			l += protohelpers.SizeOfVarint(uint64(e))
 		}
 		n += 2 + protohelpers.SizeOfVarint(uint64(l)) + l
+	}
+	if len(m.Unforgotten) > 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(len(m.Unforgotten)*8)) + len(m.Unforgotten)*8
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3271,6 +3282,58 @@ func (m *Survey) unmarshalVTDepth(dAtA []byte, dEpTh int) error {
 				}
 			} else {
 				return fmt.Errorf("proto: wrong wireType = %d for field PinnedEpochs", wireType)
+			}
+		case 24:
+			if wireType == 1 {
+				var v uint64
+				if (iNdEx + 8) > l {
+					return io.ErrUnexpectedEOF
+				}
+				v = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+				iNdEx += 8
+				m.Unforgotten = append(m.Unforgotten, v)
+			} else if wireType == 2 {
+				var packedLen int
+				for shift := uint(0); ; shift += 7 {
+					if shift >= 64 {
+						return protohelpers.ErrIntOverflow
+					}
+					if iNdEx >= l {
+						return io.ErrUnexpectedEOF
+					}
+					b := dAtA[iNdEx]
+					iNdEx++
+					packedLen |= int(b&0x7F) << shift
+					if b < 0x80 {
+						break
+					}
+				}
+				if packedLen < 0 {
+					return protohelpers.ErrInvalidLength
+				}
+				postIndex := iNdEx + packedLen
+				if postIndex < 0 {
+					return protohelpers.ErrInvalidLength
+				}
+				if postIndex > l {
+					return io.ErrUnexpectedEOF
+				}
+				var elementCount int
+				elementCount = packedLen / 8
+				if elementCount != 0 && len(m.Unforgotten) == 0 {
+					m.Unforgotten = make([]uint64, 0, elementCount)
+				}
+				for iNdEx < postIndex {
+					var v uint64
+					if (iNdEx + 8) > l {
+						return io.ErrUnexpectedEOF
+					}
+					v = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+					iNdEx += 8
+					m.Unforgotten = append(m.Unforgotten, v)
+				}
+			} else {
+				return fmt.Errorf("proto: wrong wireType = %d for field Unforgotten", wireType)
 			}
 		default:
 			iNdEx = preIndex

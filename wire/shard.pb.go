@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{164, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{166, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -632,6 +632,7 @@ type Verb struct {
 	//	*Verb_RetainedReported
 	//	*Verb_CountVersion
 	//	*Verb_MarkErased
+	//	*Verb_TakeRemoved
 	Verb isVerb_Verb `protobuf_oneof:"verb"`
 	// Of a verb that may end a name, or is administrative. Absent in a request: that of the Hello. Since version 22.
 	Actor         *Actor `protobuf:"bytes,96,opt,name=actor,proto3" json:"actor,omitempty"`
@@ -1441,6 +1442,15 @@ func (x *Verb) GetMarkErased() *MarkErased {
 	return nil
 }
 
+func (x *Verb) GetTakeRemoved() *TakeRemoved {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_TakeRemoved); ok {
+			return x.TakeRemoved
+		}
+	}
+	return nil
+}
+
 func (x *Verb) GetActor() *Actor {
 	if x != nil {
 		return x.Actor
@@ -1799,6 +1809,10 @@ type Verb_MarkErased struct {
 	MarkErased *MarkErased `protobuf:"bytes,103,opt,name=mark_erased,json=markErased,proto3,oneof"` // since version 29
 }
 
+type Verb_TakeRemoved struct {
+	TakeRemoved *TakeRemoved `protobuf:"bytes,104,opt,name=take_removed,json=takeRemoved,proto3,oneof"` // for the CDC. Since version 33
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1969,6 +1983,8 @@ func (*Verb_CountVersion) isVerb_Verb() {}
 
 func (*Verb_MarkErased) isVerb_Verb() {}
 
+func (*Verb_TakeRemoved) isVerb_Verb() {}
+
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Result:
@@ -1994,6 +2010,7 @@ type Result struct {
 	//	*Result_FileAttrs
 	//	*Result_ReadsNoted
 	//	*Result_Unused
+	//	*Result_RemovedDirs
 	Result        isResult_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2225,6 +2242,15 @@ func (x *Result) GetUnused() *Empty {
 	return nil
 }
 
+func (x *Result) GetRemovedDirs() *RemovedDirs {
+	if x != nil {
+		if x, ok := x.Result.(*Result_RemovedDirs); ok {
+			return x.RemovedDirs
+		}
+	}
+	return nil
+}
+
 type isResult_Result interface {
 	isResult_Result()
 }
@@ -2313,6 +2339,10 @@ type Result_Unused struct {
 	Unused *Empty `protobuf:"bytes,68,opt,name=unused,proto3,oneof"` // of a SetPolicy, if its directory has never had an entry. Since version 32
 }
 
+type Result_RemovedDirs struct {
+	RemovedDirs *RemovedDirs `protobuf:"bytes,69,opt,name=removed_dirs,json=removedDirs,proto3,oneof"` // since version 33
+}
+
 func (*Result_SessionOpened) isResult_Result() {}
 
 func (*Result_IdsLeased) isResult_Result() {}
@@ -2354,6 +2384,8 @@ func (*Result_FileAttrs) isResult_Result() {}
 func (*Result_ReadsNoted) isResult_Result() {}
 
 func (*Result_Unused) isResult_Result() {}
+
+func (*Result_RemovedDirs) isResult_Result() {}
 
 type Empty struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6468,6 +6500,7 @@ type Unlink struct {
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Target        uint64                 `protobuf:"fixed64,3,opt,name=target,proto3" json:"target,omitempty"`
 	DirTime       int64                  `protobuf:"varint,4,opt,name=dir_time,json=dirTime,proto3" json:"dir_time,omitempty"` // as in LinkFile. Since version 13
+	Directory     bool                   `protobuf:"varint,5,opt,name=directory,proto3" json:"directory,omitempty"`            // target is a directory of this shard, which is removed if it is empty. Since version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6528,6 +6561,13 @@ func (x *Unlink) GetDirTime() int64 {
 		return x.DirTime
 	}
 	return 0
+}
+
+func (x *Unlink) GetDirectory() bool {
+	if x != nil {
+		return x.Directory
+	}
+	return false
 }
 
 type Unlinked struct {
@@ -9583,6 +9623,7 @@ type LockDirectory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
 	Volume        uint64                 `protobuf:"fixed64,2,opt,name=volume,proto3" json:"volume,omitempty"`
+	Unforgotten   bool                   `protobuf:"varint,3,opt,name=unforgotten,proto3" json:"unforgotten,omitempty"` // Conflict unless TakeRemoved would take it. Since version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9631,6 +9672,13 @@ func (x *LockDirectory) GetVolume() uint64 {
 	return 0
 }
 
+func (x *LockDirectory) GetUnforgotten() bool {
+	if x != nil {
+		return x.Unforgotten
+	}
+	return false
+}
+
 // UnlockDirectory releases that lock.
 type UnlockDirectory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9676,6 +9724,103 @@ func (x *UnlockDirectory) GetDir() uint64 {
 	return 0
 }
 
+// TakeRemoved takes directories off the list of those that Unlink has removed, and that the coordinator still has.
+type TakeRemoved struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Limit         uint32                 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TakeRemoved) Reset() {
+	*x = TakeRemoved{}
+	mi := &file_wire_shard_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TakeRemoved) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TakeRemoved) ProtoMessage() {}
+
+func (x *TakeRemoved) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TakeRemoved.ProtoReflect.Descriptor instead.
+func (*TakeRemoved) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+}
+
+func (x *TakeRemoved) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type RemovedDirs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dirs          []uint64               `protobuf:"fixed64,1,rep,packed,name=dirs,proto3" json:"dirs,omitempty"`
+	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemovedDirs) Reset() {
+	*x = RemovedDirs{}
+	mi := &file_wire_shard_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemovedDirs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemovedDirs) ProtoMessage() {}
+
+func (x *RemovedDirs) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemovedDirs.ProtoReflect.Descriptor instead.
+func (*RemovedDirs) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+}
+
+func (x *RemovedDirs) GetDirs() []uint64 {
+	if x != nil {
+		return x.Dirs
+	}
+	return nil
+}
+
+func (x *RemovedDirs) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
 // RemoveEdge removes one owned snapshot edge, if all fields match.
 type RemoveEdge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9694,7 +9839,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9706,7 +9851,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9719,7 +9864,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -9798,7 +9943,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9810,7 +9955,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9823,7 +9968,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -9893,7 +10038,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9905,7 +10050,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9918,7 +10063,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -10454,7 +10599,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10466,7 +10611,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10479,7 +10624,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -10959,7 +11104,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10971,7 +11116,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10984,7 +11129,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -11038,7 +11183,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11050,7 +11195,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11063,7 +11208,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Entry) GetName() string {
@@ -11165,13 +11310,14 @@ type Stat struct {
 	// With lease: the ids are directories that the holder may never use. The answer has only those that are leased, in
 	// order, and the query recalls no exclusive lease. Since version 30.
 	Ahead         bool `protobuf:"varint,7,opt,name=ahead,proto3" json:"ahead,omitempty"`
+	Exclusive     bool `protobuf:"varint,8,opt,name=exclusive,proto3" json:"exclusive,omitempty"` // with ahead: as in Browse. Since version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11183,7 +11329,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11196,7 +11342,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -11248,6 +11394,13 @@ func (x *Stat) GetAhead() bool {
 	return false
 }
 
+func (x *Stat) GetExclusive() bool {
+	if x != nil {
+		return x.Exclusive
+	}
+	return false
+}
+
 type Attrs struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Attrs []*Attr                `protobuf:"bytes,1,rep,name=attrs,proto3" json:"attrs,omitempty"` // in order; id 0 where there is none
@@ -11259,7 +11412,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11271,7 +11424,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11284,7 +11437,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -11323,7 +11476,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11335,7 +11488,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11348,7 +11501,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{118}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -11434,7 +11587,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11446,7 +11599,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11459,7 +11612,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{119}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -11529,7 +11682,7 @@ type Interval struct {
 
 func (x *Interval) Reset() {
 	*x = Interval{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11541,7 +11694,7 @@ func (x *Interval) String() string {
 func (*Interval) ProtoMessage() {}
 
 func (x *Interval) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11554,7 +11707,7 @@ func (x *Interval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Interval.ProtoReflect.Descriptor instead.
 func (*Interval) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Interval) GetStart() int64 {
@@ -11590,7 +11743,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11602,7 +11755,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11615,7 +11768,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -11696,7 +11849,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11708,7 +11861,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11721,7 +11874,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -11797,7 +11950,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11809,7 +11962,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11822,7 +11975,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -11903,7 +12056,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11915,7 +12068,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11928,7 +12081,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -11988,7 +12141,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12000,7 +12153,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12013,7 +12166,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{125}
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -12097,7 +12250,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12109,7 +12262,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12122,7 +12275,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -12161,7 +12314,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12173,7 +12326,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12186,7 +12339,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -12251,7 +12404,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12263,7 +12416,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12276,7 +12429,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -12322,7 +12475,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12334,7 +12487,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12347,7 +12500,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -12417,7 +12570,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12429,7 +12582,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12442,7 +12595,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -12531,7 +12684,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12543,7 +12696,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12556,7 +12709,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -12661,7 +12814,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12673,7 +12826,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12686,7 +12839,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -12838,7 +12991,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12850,7 +13003,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12863,7 +13016,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -12938,7 +13091,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12950,7 +13103,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12963,7 +13116,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -13019,7 +13172,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13031,7 +13184,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13044,7 +13197,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -13100,7 +13253,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13112,7 +13265,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13125,7 +13278,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -13160,7 +13313,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13172,7 +13325,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13185,7 +13338,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -13223,7 +13376,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13235,7 +13388,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13248,7 +13401,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{138}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -13295,7 +13448,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13307,7 +13460,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13320,7 +13473,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{139}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -13391,7 +13544,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13403,7 +13556,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13416,7 +13569,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{140}
+	return file_wire_shard_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -13450,7 +13603,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13462,7 +13615,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13475,7 +13628,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{141}
+	return file_wire_shard_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -13505,7 +13658,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13517,7 +13670,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13530,7 +13683,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{142}
+	return file_wire_shard_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -13572,7 +13725,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13584,7 +13737,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13597,7 +13750,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{143}
+	return file_wire_shard_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -13622,7 +13775,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13634,7 +13787,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13647,7 +13800,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+	return file_wire_shard_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -13696,7 +13849,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13708,7 +13861,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13721,7 +13874,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{145}
+	return file_wire_shard_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -13755,13 +13908,14 @@ type ChangedDirs struct {
 	// Since version 27.
 	Retained      []*RetainedSum `protobuf:"bytes,5,rep,name=retained,proto3" json:"retained,omitempty"`     // unreported ones, by directory; fewer than the limit at the end
 	Uncompared    []*VersionPair `protobuf:"bytes,6,rep,name=uncompared,proto3" json:"uncompared,omitempty"` // by file, likewise
+	Removed       uint64         `protobuf:"fixed64,7,opt,name=removed,proto3" json:"removed,omitempty"`     // the first directory that TakeRemoved would take, or 0. Since version 33
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13773,7 +13927,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13786,7 +13940,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{146}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -13831,6 +13985,13 @@ func (x *ChangedDirs) GetUncompared() []*VersionPair {
 	return nil
 }
 
+func (x *ChangedDirs) GetRemoved() uint64 {
+	if x != nil {
+		return x.Removed
+	}
+	return 0
+}
+
 // RetainedSum is the total Usage.retained of a directory's children in one shard: its subdirectories, also removed
 // ones, and the anchors whose oldest link it has.
 type RetainedSum struct {
@@ -13846,7 +14007,7 @@ type RetainedSum struct {
 
 func (x *RetainedSum) Reset() {
 	*x = RetainedSum{}
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13858,7 +14019,7 @@ func (x *RetainedSum) String() string {
 func (*RetainedSum) ProtoMessage() {}
 
 func (x *RetainedSum) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13871,7 +14032,7 @@ func (x *RetainedSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainedSum.ProtoReflect.Descriptor instead.
 func (*RetainedSum) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{147}
+	return file_wire_shard_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *RetainedSum) GetDir() uint64 {
@@ -13924,7 +14085,7 @@ type VersionPair struct {
 
 func (x *VersionPair) Reset() {
 	*x = VersionPair{}
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13936,7 +14097,7 @@ func (x *VersionPair) String() string {
 func (*VersionPair) ProtoMessage() {}
 
 func (x *VersionPair) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13949,7 +14110,7 @@ func (x *VersionPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionPair.ProtoReflect.Descriptor instead.
 func (*VersionPair) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{148}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *VersionPair) GetDir() uint64 {
@@ -14003,7 +14164,7 @@ type VersionPairs struct {
 
 func (x *VersionPairs) Reset() {
 	*x = VersionPairs{}
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14015,7 +14176,7 @@ func (x *VersionPairs) String() string {
 func (*VersionPairs) ProtoMessage() {}
 
 func (x *VersionPairs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14028,7 +14189,7 @@ func (x *VersionPairs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionPairs.ProtoReflect.Descriptor instead.
 func (*VersionPairs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{149}
+	return file_wire_shard_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *VersionPairs) GetPairs() []*VersionPair {
@@ -14050,7 +14211,7 @@ type ListNameless struct {
 
 func (x *ListNameless) Reset() {
 	*x = ListNameless{}
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14062,7 +14223,7 @@ func (x *ListNameless) String() string {
 func (*ListNameless) ProtoMessage() {}
 
 func (x *ListNameless) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14075,7 +14236,7 @@ func (x *ListNameless) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNameless.ProtoReflect.Descriptor instead.
 func (*ListNameless) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{150}
+	return file_wire_shard_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ListNameless) GetAfter() uint64 {
@@ -14103,7 +14264,7 @@ type NamelessUses struct {
 
 func (x *NamelessUses) Reset() {
 	*x = NamelessUses{}
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14115,7 +14276,7 @@ func (x *NamelessUses) String() string {
 func (*NamelessUses) ProtoMessage() {}
 
 func (x *NamelessUses) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14128,7 +14289,7 @@ func (x *NamelessUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUses.ProtoReflect.Descriptor instead.
 func (*NamelessUses) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{151}
+	return file_wire_shard_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *NamelessUses) GetUses() []*NamelessUse {
@@ -14167,7 +14328,7 @@ type NamelessUse struct {
 
 func (x *NamelessUse) Reset() {
 	*x = NamelessUse{}
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14179,7 +14340,7 @@ func (x *NamelessUse) String() string {
 func (*NamelessUse) ProtoMessage() {}
 
 func (x *NamelessUse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14192,7 +14353,7 @@ func (x *NamelessUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUse.ProtoReflect.Descriptor instead.
 func (*NamelessUse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{152}
+	return file_wire_shard_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *NamelessUse) GetFile() uint64 {
@@ -14246,7 +14407,7 @@ type ListStored struct {
 
 func (x *ListStored) Reset() {
 	*x = ListStored{}
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14258,7 +14419,7 @@ func (x *ListStored) String() string {
 func (*ListStored) ProtoMessage() {}
 
 func (x *ListStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14271,7 +14432,7 @@ func (x *ListStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
 func (*ListStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{153}
+	return file_wire_shard_proto_rawDescGZIP(), []int{155}
 }
 
 // StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
@@ -14286,7 +14447,7 @@ type StoredBytes struct {
 
 func (x *StoredBytes) Reset() {
 	*x = StoredBytes{}
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14298,7 +14459,7 @@ func (x *StoredBytes) String() string {
 func (*StoredBytes) ProtoMessage() {}
 
 func (x *StoredBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14311,7 +14472,7 @@ func (x *StoredBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
 func (*StoredBytes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{154}
+	return file_wire_shard_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *StoredBytes) GetVolumes() []uint64 {
@@ -14339,7 +14500,7 @@ type StatVolumes struct {
 
 func (x *StatVolumes) Reset() {
 	*x = StatVolumes{}
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14351,7 +14512,7 @@ func (x *StatVolumes) String() string {
 func (*StatVolumes) ProtoMessage() {}
 
 func (x *StatVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14364,7 +14525,7 @@ func (x *StatVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
 func (*StatVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{155}
+	return file_wire_shard_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *StatVolumes) GetIds() []uint64 {
@@ -14387,7 +14548,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14399,7 +14560,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14412,7 +14573,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{156}
+	return file_wire_shard_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -14447,7 +14608,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14459,7 +14620,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14472,7 +14633,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{157}
+	return file_wire_shard_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -14510,7 +14671,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14522,7 +14683,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14535,7 +14696,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{158}
+	return file_wire_shard_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -14578,7 +14739,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14590,7 +14751,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14603,7 +14764,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{159}
+	return file_wire_shard_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -14648,7 +14809,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14660,7 +14821,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14673,7 +14834,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{160}
+	return file_wire_shard_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -14717,7 +14878,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14729,7 +14890,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14742,7 +14903,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{161}
+	return file_wire_shard_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -14791,7 +14952,7 @@ type ListLost struct {
 
 func (x *ListLost) Reset() {
 	*x = ListLost{}
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14803,7 +14964,7 @@ func (x *ListLost) String() string {
 func (*ListLost) ProtoMessage() {}
 
 func (x *ListLost) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14816,7 +14977,7 @@ func (x *ListLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLost.ProtoReflect.Descriptor instead.
 func (*ListLost) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{162}
+	return file_wire_shard_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ListLost) GetGone() []uint64 {
@@ -14846,7 +15007,7 @@ type LostFiles struct {
 
 func (x *LostFiles) Reset() {
 	*x = LostFiles{}
-	mi := &file_wire_shard_proto_msgTypes[163]
+	mi := &file_wire_shard_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14858,7 +15019,7 @@ func (x *LostFiles) String() string {
 func (*LostFiles) ProtoMessage() {}
 
 func (x *LostFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[163]
+	mi := &file_wire_shard_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14871,7 +15032,7 @@ func (x *LostFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostFiles.ProtoReflect.Descriptor instead.
 func (*LostFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{163}
+	return file_wire_shard_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *LostFiles) GetFiles() []uint64 {
@@ -14921,7 +15082,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[164]
+	mi := &file_wire_shard_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14933,7 +15094,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[164]
+	mi := &file_wire_shard_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14946,7 +15107,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{164}
+	return file_wire_shard_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -14979,7 +15140,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[165]
+	mi := &file_wire_shard_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14991,7 +15152,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[165]
+	mi := &file_wire_shard_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15004,7 +15165,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{165}
+	return file_wire_shard_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -15034,7 +15195,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[166]
+	mi := &file_wire_shard_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15046,7 +15207,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[166]
+	mi := &file_wire_shard_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15059,7 +15220,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{166}
+	return file_wire_shard_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -15155,7 +15316,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[167]
+	mi := &file_wire_shard_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15167,7 +15328,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[167]
+	mi := &file_wire_shard_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15180,7 +15341,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{167}
+	return file_wire_shard_proto_rawDescGZIP(), []int{169}
 }
 
 type Fault struct {
@@ -15194,7 +15355,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[168]
+	mi := &file_wire_shard_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15206,7 +15367,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[168]
+	mi := &file_wire_shard_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15219,7 +15380,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{168}
+	return file_wire_shard_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -15252,7 +15413,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[169]
+	mi := &file_wire_shard_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15264,7 +15425,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[169]
+	mi := &file_wire_shard_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15277,7 +15438,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{169}
+	return file_wire_shard_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -15321,7 +15482,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[170]
+	mi := &file_wire_shard_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15333,7 +15494,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[170]
+	mi := &file_wire_shard_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15346,7 +15507,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{170}
+	return file_wire_shard_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -15473,7 +15634,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[171]
+	mi := &file_wire_shard_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15485,7 +15646,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[171]
+	mi := &file_wire_shard_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15498,7 +15659,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{171}
+	return file_wire_shard_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -15569,7 +15730,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x04 \x01(\x06R\x03dir\x12*\n" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behindJ\x04\b\x06\x10\a\"\xd1'\n" +
+	"\x06behind\x18\b \x01(\bR\x06behindJ\x04\b\x06\x10\a\"\x8e(\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -15680,9 +15841,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x11retained_reported\x18e \x01(\v2\x16.eggs.wire.RetainedSumH\x00R\x10retainedReported\x12=\n" +
 	"\rcount_version\x18f \x01(\v2\x16.eggs.wire.VersionPairH\x00R\fcountVersion\x128\n" +
 	"\vmark_erased\x18g \x01(\v2\x15.eggs.wire.MarkErasedH\x00R\n" +
-	"markErased\x12&\n" +
+	"markErased\x12;\n" +
+	"\ftake_removed\x18h \x01(\v2\x16.eggs.wire.TakeRemovedH\x00R\vtakeRemoved\x12&\n" +
 	"\x05actor\x18` \x01(\v2\x10.eggs.wire.ActorR\x05actorB\x06\n" +
-	"\x04verb\"\x9a\t\n" +
+	"\x04verb\"\xd7\t\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
 	"\n" +
@@ -15709,7 +15871,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"file_attrs\x18B \x01(\v2\x14.eggs.wire.FileAttrsH\x00R\tfileAttrs\x128\n" +
 	"\vreads_noted\x18C \x01(\v2\x15.eggs.wire.ReadsNotedH\x00R\n" +
 	"readsNoted\x12*\n" +
-	"\x06unused\x18D \x01(\v2\x10.eggs.wire.EmptyH\x00R\x06unusedB\b\n" +
+	"\x06unused\x18D \x01(\v2\x10.eggs.wire.EmptyH\x00R\x06unused\x12;\n" +
+	"\fremoved_dirs\x18E \x01(\v2\x16.eggs.wire.RemovedDirsH\x00R\vremovedDirsB\b\n" +
 	"\x06result\"\a\n" +
 	"\x05Empty\"%\n" +
 	"\vOpenSession\x12\x16\n" +
@@ -16032,12 +16195,13 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05mtime\x18\x06 \x01(\x03R\x05mtime\"1\n" +
 	"\vSymlinkMade\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
-	"\x04time\x18\x02 \x01(\x03R\x04time\"a\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\"\x7f\n" +
 	"\x06Unlink\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\x06R\x06target\x12\x19\n" +
-	"\bdir_time\x18\x04 \x01(\x03R\adirTime\"6\n" +
+	"\bdir_time\x18\x04 \x01(\x03R\adirTime\x12\x1c\n" +
+	"\tdirectory\x18\x05 \x01(\bR\tdirectory\"6\n" +
 	"\bUnlinked\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\"\xa3\x02\n" +
@@ -16281,12 +16445,18 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\bSetOwner\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x06R\x04from\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\x06R\x05owner\"9\n" +
+	"\x05owner\x18\x03 \x01(\x06R\x05owner\"[\n" +
 	"\rLockDirectory\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
-	"\x06volume\x18\x02 \x01(\x06R\x06volume\"#\n" +
+	"\x06volume\x18\x02 \x01(\x06R\x06volume\x12 \n" +
+	"\vunforgotten\x18\x03 \x01(\bR\vunforgotten\"#\n" +
 	"\x0fUnlockDirectory\x12\x10\n" +
-	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\x81\x02\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\"#\n" +
+	"\vTakeRemoved\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\rR\x05limit\"5\n" +
+	"\vRemovedDirs\x12\x12\n" +
+	"\x04dirs\x18\x01 \x03(\x06R\x04dirs\x12\x12\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\x81\x02\n" +
 	"\n" +
 	"RemoveEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -16414,7 +16584,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	" \x01(\x03R\x06origin\x126\n" +
 	"\vobject_lock\x18\v \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
 	"objectLock\x12\x16\n" +
-	"\x06anchor\x18\f \x01(\x06R\x06anchor\"\xaf\x01\n" +
+	"\x06anchor\x18\f \x01(\x06R\x06anchor\"\xcd\x01\n" +
 	"\x04Stat\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x14\n" +
@@ -16422,7 +16592,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\tpresences\x18\x04 \x01(\bR\tpresences\x12%\n" +
 	"\x0eearlier_access\x18\x05 \x01(\bR\rearlierAccess\x12\x14\n" +
 	"\x05lease\x18\x06 \x01(\bR\x05lease\x12\x14\n" +
-	"\x05ahead\x18\a \x01(\bR\x05ahead\"Z\n" +
+	"\x05ahead\x18\a \x01(\bR\x05ahead\x12\x1c\n" +
+	"\texclusive\x18\b \x01(\bR\texclusive\"Z\n" +
 	"\x05Attrs\x12%\n" +
 	"\x05attrs\x18\x01 \x03(\v2\x0f.eggs.wire.AttrR\x05attrs\x12*\n" +
 	"\x06leased\x18\x02 \x03(\v2\x12.eggs.wire.BrowsedR\x06leased\"\xcf\x01\n" +
@@ -16648,7 +16819,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"ChangedDir\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x06R\x05owner\x12&\n" +
-	"\x05usage\x18\x03 \x01(\v2\x10.eggs.wire.UsageR\x05usage\"\xf1\x01\n" +
+	"\x05usage\x18\x03 \x01(\v2\x10.eggs.wire.UsageR\x05usage\"\x8b\x02\n" +
 	"\vChangedDirs\x12)\n" +
 	"\x04dirs\x18\x01 \x03(\v2\x15.eggs.wire.ChangedDirR\x04dirs\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12%\n" +
@@ -16657,7 +16828,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\bretained\x18\x05 \x03(\v2\x16.eggs.wire.RetainedSumR\bretained\x126\n" +
 	"\n" +
 	"uncompared\x18\x06 \x03(\v2\x16.eggs.wire.VersionPairR\n" +
-	"uncompared\"y\n" +
+	"uncompared\x12\x18\n" +
+	"\aremoved\x18\a \x01(\x06R\aremoved\"y\n" +
 	"\vRetainedSum\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x06R\x06volume\x12\x14\n" +
@@ -16813,7 +16985,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 172)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 174)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -16927,122 +17099,124 @@ var file_wire_shard_proto_goTypes = []any{
 	(*SetOwner)(nil),           // 109: eggs.wire.SetOwner
 	(*LockDirectory)(nil),      // 110: eggs.wire.LockDirectory
 	(*UnlockDirectory)(nil),    // 111: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 112: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 113: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 114: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 115: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 116: eggs.wire.Lookup
-	(*Entry)(nil),              // 117: eggs.wire.Entry
-	(*Stat)(nil),               // 118: eggs.wire.Stat
-	(*Attrs)(nil),              // 119: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 120: eggs.wire.ReadDir
-	(*Entries)(nil),            // 121: eggs.wire.Entries
-	(*Interval)(nil),           // 122: eggs.wire.Interval
-	(*Browse)(nil),             // 123: eggs.wire.Browse
-	(*Browsed)(nil),            // 124: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 125: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 126: eggs.wire.GetExtents
-	(*Extent)(nil),             // 127: eggs.wire.Extent
-	(*Extents)(nil),            // 128: eggs.wire.Extents
-	(*Spans)(nil),              // 129: eggs.wire.Spans
-	(*ListTransient)(nil),      // 130: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 131: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 132: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 133: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 134: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 135: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 136: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 137: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 138: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 139: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 140: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 141: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 142: eggs.wire.ListFiles
-	(*Files)(nil),              // 143: eggs.wire.Files
-	(*BadBlock)(nil),           // 144: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 145: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 146: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 147: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 148: eggs.wire.ChangedDirs
-	(*RetainedSum)(nil),        // 149: eggs.wire.RetainedSum
-	(*VersionPair)(nil),        // 150: eggs.wire.VersionPair
-	(*VersionPairs)(nil),       // 151: eggs.wire.VersionPairs
-	(*ListNameless)(nil),       // 152: eggs.wire.ListNameless
-	(*NamelessUses)(nil),       // 153: eggs.wire.NamelessUses
-	(*NamelessUse)(nil),        // 154: eggs.wire.NamelessUse
-	(*ListStored)(nil),         // 155: eggs.wire.ListStored
-	(*StoredBytes)(nil),        // 156: eggs.wire.StoredBytes
-	(*StatVolumes)(nil),        // 157: eggs.wire.StatVolumes
-	(*ListNarrow)(nil),         // 158: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 159: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 160: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 161: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 162: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 163: eggs.wire.SafetyPage
-	(*ListLost)(nil),           // 164: eggs.wire.ListLost
-	(*LostFiles)(nil),          // 165: eggs.wire.LostFiles
-	(*ListUnsafe)(nil),         // 166: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 167: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 168: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 169: eggs.wire.CheckShard
-	(*Fault)(nil),              // 170: eggs.wire.Fault
-	(*Faults)(nil),             // 171: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 172: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 173: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 174: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 175: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 176: eggs.wire.EpochStep
-	(*Error)(nil),              // 177: eggs.wire.Error
-	(*Process)(nil),            // 178: eggs.wire.Process
-	(*Attr)(nil),               // 179: eggs.wire.Attr
-	(*Register)(nil),           // 180: eggs.wire.Register
-	(*Unregister)(nil),         // 181: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 182: eggs.wire.SetLocks
-	(*Evict)(nil),              // 183: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 184: eggs.wire.GuardVolume
-	(*Actor)(nil),              // 185: eggs.wire.Actor
-	(*Registered)(nil),         // 186: eggs.wire.Registered
-	(*LocksSet)(nil),           // 187: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 188: eggs.wire.Evicted
-	(*Certificate)(nil),        // 189: eggs.wire.Certificate
-	(*Proof)(nil),              // 190: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 191: eggs.wire.ObjectLock
-	(*LinkLease)(nil),          // 192: eggs.wire.LinkLease
-	(*AttrHistory)(nil),        // 193: eggs.wire.AttrHistory
-	(*Policies)(nil),           // 194: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 195: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 196: eggs.wire.Clearance
-	(*Location)(nil),           // 197: eggs.wire.Location
-	(*Usage)(nil),              // 198: eggs.wire.Usage
-	(*Delegate)(nil),           // 199: eggs.wire.Delegate
-	(*Presence)(nil),           // 200: eggs.wire.Presence
-	(*TestLock)(nil),           // 201: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 202: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 203: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 204: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 205: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 206: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 207: eggs.wire.SpanClass
-	(*Span)(nil),               // 208: eggs.wire.Span
-	(*QuotaSummary)(nil),       // 209: eggs.wire.QuotaSummary
-	(*Safety)(nil),             // 210: eggs.wire.Safety
+	(*TakeRemoved)(nil),        // 112: eggs.wire.TakeRemoved
+	(*RemovedDirs)(nil),        // 113: eggs.wire.RemovedDirs
+	(*RemoveEdge)(nil),         // 114: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 115: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 116: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 117: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 118: eggs.wire.Lookup
+	(*Entry)(nil),              // 119: eggs.wire.Entry
+	(*Stat)(nil),               // 120: eggs.wire.Stat
+	(*Attrs)(nil),              // 121: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 122: eggs.wire.ReadDir
+	(*Entries)(nil),            // 123: eggs.wire.Entries
+	(*Interval)(nil),           // 124: eggs.wire.Interval
+	(*Browse)(nil),             // 125: eggs.wire.Browse
+	(*Browsed)(nil),            // 126: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 127: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 128: eggs.wire.GetExtents
+	(*Extent)(nil),             // 129: eggs.wire.Extent
+	(*Extents)(nil),            // 130: eggs.wire.Extents
+	(*Spans)(nil),              // 131: eggs.wire.Spans
+	(*ListTransient)(nil),      // 132: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 133: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 134: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 135: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 136: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 137: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 138: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 139: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 140: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 141: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 142: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 143: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 144: eggs.wire.ListFiles
+	(*Files)(nil),              // 145: eggs.wire.Files
+	(*BadBlock)(nil),           // 146: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 147: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 148: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 149: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 150: eggs.wire.ChangedDirs
+	(*RetainedSum)(nil),        // 151: eggs.wire.RetainedSum
+	(*VersionPair)(nil),        // 152: eggs.wire.VersionPair
+	(*VersionPairs)(nil),       // 153: eggs.wire.VersionPairs
+	(*ListNameless)(nil),       // 154: eggs.wire.ListNameless
+	(*NamelessUses)(nil),       // 155: eggs.wire.NamelessUses
+	(*NamelessUse)(nil),        // 156: eggs.wire.NamelessUse
+	(*ListStored)(nil),         // 157: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 158: eggs.wire.StoredBytes
+	(*StatVolumes)(nil),        // 159: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 160: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 161: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 162: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 163: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 164: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 165: eggs.wire.SafetyPage
+	(*ListLost)(nil),           // 166: eggs.wire.ListLost
+	(*LostFiles)(nil),          // 167: eggs.wire.LostFiles
+	(*ListUnsafe)(nil),         // 168: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 169: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 170: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 171: eggs.wire.CheckShard
+	(*Fault)(nil),              // 172: eggs.wire.Fault
+	(*Faults)(nil),             // 173: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 174: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 175: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 176: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 177: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 178: eggs.wire.EpochStep
+	(*Error)(nil),              // 179: eggs.wire.Error
+	(*Process)(nil),            // 180: eggs.wire.Process
+	(*Attr)(nil),               // 181: eggs.wire.Attr
+	(*Register)(nil),           // 182: eggs.wire.Register
+	(*Unregister)(nil),         // 183: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 184: eggs.wire.SetLocks
+	(*Evict)(nil),              // 185: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 186: eggs.wire.GuardVolume
+	(*Actor)(nil),              // 187: eggs.wire.Actor
+	(*Registered)(nil),         // 188: eggs.wire.Registered
+	(*LocksSet)(nil),           // 189: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 190: eggs.wire.Evicted
+	(*Certificate)(nil),        // 191: eggs.wire.Certificate
+	(*Proof)(nil),              // 192: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 193: eggs.wire.ObjectLock
+	(*LinkLease)(nil),          // 194: eggs.wire.LinkLease
+	(*AttrHistory)(nil),        // 195: eggs.wire.AttrHistory
+	(*Policies)(nil),           // 196: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 197: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 198: eggs.wire.Clearance
+	(*Location)(nil),           // 199: eggs.wire.Location
+	(*Usage)(nil),              // 200: eggs.wire.Usage
+	(*Delegate)(nil),           // 201: eggs.wire.Delegate
+	(*Presence)(nil),           // 202: eggs.wire.Presence
+	(*TestLock)(nil),           // 203: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 204: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 205: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 206: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 207: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 208: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 209: eggs.wire.SpanClass
+	(*Span)(nil),               // 210: eggs.wire.Span
+	(*QuotaSummary)(nil),       // 211: eggs.wire.QuotaSummary
+	(*Safety)(nil),             // 212: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	174, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	175, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	176, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	177, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	176, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	177, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	178, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	179, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	40,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	178, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	180, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
 	44,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
-	179, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	117, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	181, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	119, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
 	13,  // 17: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
@@ -17063,10 +17237,10 @@ var file_wire_shard_proto_depIdxs = []int32{
 	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	180, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	181, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	182, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	183, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	182, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	183, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	184, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	185, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
@@ -17099,8 +17273,8 @@ var file_wire_shard_proto_depIdxs = []int32{
 	105, // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
 	106, // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
 	108, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	112, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	113, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	114, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	115, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
 	101, // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
 	109, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
 	110, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
@@ -17115,7 +17289,7 @@ var file_wire_shard_proto_depIdxs = []int32{
 	92,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
 	93,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
 	98,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	184, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	186, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
 	45,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
 	46,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
 	47,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
@@ -17124,201 +17298,203 @@ var file_wire_shard_proto_depIdxs = []int32{
 	97,  // 93: eggs.wire.Verb.move_charge:type_name -> eggs.wire.MoveCharge
 	80,  // 94: eggs.wire.Verb.settle_erases:type_name -> eggs.wire.SettleErases
 	81,  // 95: eggs.wire.Verb.mark_archived:type_name -> eggs.wire.MarkArchived
-	149, // 96: eggs.wire.Verb.report_retained:type_name -> eggs.wire.RetainedSum
-	149, // 97: eggs.wire.Verb.retained_reported:type_name -> eggs.wire.RetainedSum
-	150, // 98: eggs.wire.Verb.count_version:type_name -> eggs.wire.VersionPair
+	151, // 96: eggs.wire.Verb.report_retained:type_name -> eggs.wire.RetainedSum
+	151, // 97: eggs.wire.Verb.retained_reported:type_name -> eggs.wire.RetainedSum
+	152, // 98: eggs.wire.Verb.count_version:type_name -> eggs.wire.VersionPair
 	76,  // 99: eggs.wire.Verb.mark_erased:type_name -> eggs.wire.MarkErased
-	185, // 100: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
-	10,  // 101: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 102: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 103: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 104: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	35,  // 105: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	67,  // 106: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	65,  // 107: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 108: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	186, // 109: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	187, // 110: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	188, // 111: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 112: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	78,  // 113: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	103, // 114: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	107, // 115: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 116: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	38,  // 117: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	69,  // 118: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
-	28,  // 119: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
-	61,  // 120: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
-	8,   // 121: eggs.wire.Result.unused:type_name -> eggs.wire.Empty
-	189, // 122: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	190, // 123: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	189, // 124: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 125: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	190, // 126: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	191, // 127: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	192, // 128: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
-	28,  // 129: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
-	100, // 130: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
-	193, // 131: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
-	28,  // 132: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
-	28,  // 133: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
-	29,  // 134: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
-	29,  // 135: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
-	28,  // 136: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
-	194, // 137: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	36,  // 138: eggs.wire.AddLink.source:type_name -> eggs.wire.AnchorFile
-	39,  // 139: eggs.wire.Stub.effect:type_name -> eggs.wire.LinkEffect
-	44,  // 140: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	44,  // 141: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	44,  // 142: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	44,  // 143: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	52,  // 144: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	195, // 145: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	194, // 146: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	36,  // 147: eggs.wire.MakeStub.source:type_name -> eggs.wire.AnchorFile
-	36,  // 148: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	38,  // 149: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	44,  // 150: eggs.wire.SettleStub.place:type_name -> eggs.wire.Link
-	30,  // 151: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
-	30,  // 152: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
-	194, // 153: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	191, // 154: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	72,  // 155: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	72,  // 156: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	196, // 157: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	72,  // 158: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	191, // 159: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	191, // 160: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	196, // 161: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	189, // 162: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	190, // 163: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	190, // 164: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
-	196, // 165: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 166: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	197, // 167: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	198, // 168: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	199, // 169: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	194, // 170: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	100, // 171: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	198, // 172: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	191, // 173: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	200, // 174: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	198, // 175: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	200, // 176: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	198, // 177: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	196, // 178: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	116, // 179: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	118, // 180: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	120, // 181: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	125, // 182: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	130, // 183: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	133, // 184: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	136, // 185: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	138, // 186: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	167, // 187: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	169, // 188: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	142, // 189: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	145, // 190: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	146, // 191: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	158, // 192: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	123, // 193: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	162, // 194: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	166, // 195: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	201, // 196: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	202, // 197: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	160, // 198: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	140, // 199: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	126, // 200: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	155, // 201: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	157, // 202: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	203, // 203: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	49,  // 204: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	50,  // 205: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	152, // 206: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
-	164, // 207: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
-	151, // 208: eggs.wire.ShardQuery.compare_versions:type_name -> eggs.wire.VersionPairs
-	175, // 209: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	177, // 210: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	117, // 211: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	119, // 212: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	121, // 213: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	129, // 214: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	132, // 215: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	135, // 216: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	137, // 217: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	139, // 218: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	168, // 219: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	171, // 220: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	143, // 221: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	148, // 222: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	159, // 223: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	124, // 224: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	163, // 225: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	143, // 226: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	187, // 227: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	204, // 228: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	161, // 229: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	141, // 230: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	128, // 231: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	156, // 232: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	205, // 233: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	206, // 234: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	51,  // 235: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	51,  // 236: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	153, // 237: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
-	165, // 238: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
-	151, // 239: eggs.wire.ShardAnswer.compare_versions:type_name -> eggs.wire.VersionPairs
-	179, // 240: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	129, // 241: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	191, // 242: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	179, // 243: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	124, // 244: eggs.wire.Attrs.leased:type_name -> eggs.wire.Browsed
-	117, // 245: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	122, // 246: eggs.wire.Entries.incomplete:type_name -> eggs.wire.Interval
-	179, // 247: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	117, // 248: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 249: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	207, // 250: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	127, // 251: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	179, // 252: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	208, // 253: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	189, // 254: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	129, // 255: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	131, // 256: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	40,  // 257: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	131, // 258: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
-	131, // 259: eggs.wire.TransientFiles.idle:type_name -> eggs.wire.TransientFile
-	191, // 260: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	200, // 261: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	185, // 262: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	134, // 263: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	179, // 264: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	179, // 265: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	179, // 266: eggs.wire.Dirs.near_limit:type_name -> eggs.wire.Attr
-	209, // 267: eggs.wire.Dirs.near_quota:type_name -> eggs.wire.QuotaSummary
-	144, // 268: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	144, // 269: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	198, // 270: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	147, // 271: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	44,  // 272: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	149, // 273: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
-	150, // 274: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
-	150, // 275: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
-	154, // 276: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
-	159, // 277: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	210, // 278: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 279: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	91,  // 280: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	170, // 281: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 282: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	173, // 283: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	174, // 284: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	177, // 285: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	286, // [286:286] is the sub-list for method output_type
-	286, // [286:286] is the sub-list for method input_type
-	286, // [286:286] is the sub-list for extension type_name
-	286, // [286:286] is the sub-list for extension extendee
-	0,   // [0:286] is the sub-list for field type_name
+	112, // 100: eggs.wire.Verb.take_removed:type_name -> eggs.wire.TakeRemoved
+	187, // 101: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
+	10,  // 102: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 103: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 104: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 105: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	35,  // 106: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	67,  // 107: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	65,  // 108: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 109: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	188, // 110: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	189, // 111: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	190, // 112: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 113: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	78,  // 114: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	103, // 115: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	107, // 116: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 117: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	38,  // 118: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	69,  // 119: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
+	28,  // 120: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
+	61,  // 121: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
+	8,   // 122: eggs.wire.Result.unused:type_name -> eggs.wire.Empty
+	113, // 123: eggs.wire.Result.removed_dirs:type_name -> eggs.wire.RemovedDirs
+	191, // 124: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	192, // 125: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	191, // 126: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 127: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	192, // 128: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	193, // 129: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	194, // 130: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	28,  // 131: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
+	100, // 132: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
+	195, // 133: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	28,  // 134: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
+	28,  // 135: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
+	29,  // 136: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
+	29,  // 137: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
+	28,  // 138: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
+	196, // 139: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	36,  // 140: eggs.wire.AddLink.source:type_name -> eggs.wire.AnchorFile
+	39,  // 141: eggs.wire.Stub.effect:type_name -> eggs.wire.LinkEffect
+	44,  // 142: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	44,  // 143: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	44,  // 144: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	44,  // 145: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	52,  // 146: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	197, // 147: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	196, // 148: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	36,  // 149: eggs.wire.MakeStub.source:type_name -> eggs.wire.AnchorFile
+	36,  // 150: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	38,  // 151: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	44,  // 152: eggs.wire.SettleStub.place:type_name -> eggs.wire.Link
+	30,  // 153: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
+	30,  // 154: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
+	196, // 155: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	193, // 156: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	72,  // 157: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	72,  // 158: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	198, // 159: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	72,  // 160: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	193, // 161: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	193, // 162: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	198, // 163: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	191, // 164: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	192, // 165: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	192, // 166: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
+	198, // 167: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 168: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	199, // 169: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	200, // 170: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	201, // 171: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	196, // 172: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	100, // 173: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	200, // 174: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	193, // 175: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	202, // 176: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	200, // 177: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	202, // 178: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	200, // 179: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	198, // 180: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	118, // 181: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	120, // 182: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	122, // 183: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	127, // 184: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	132, // 185: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	135, // 186: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	138, // 187: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	140, // 188: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	169, // 189: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	171, // 190: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	144, // 191: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	147, // 192: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	148, // 193: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	160, // 194: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	125, // 195: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	164, // 196: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	168, // 197: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	203, // 198: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	204, // 199: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	162, // 200: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	142, // 201: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	128, // 202: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	157, // 203: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	159, // 204: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	205, // 205: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	49,  // 206: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	50,  // 207: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	154, // 208: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
+	166, // 209: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
+	153, // 210: eggs.wire.ShardQuery.compare_versions:type_name -> eggs.wire.VersionPairs
+	177, // 211: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	179, // 212: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	119, // 213: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	121, // 214: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	123, // 215: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	131, // 216: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	134, // 217: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	137, // 218: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	139, // 219: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	141, // 220: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	170, // 221: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	173, // 222: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	145, // 223: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	150, // 224: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	161, // 225: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	126, // 226: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	165, // 227: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	145, // 228: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	189, // 229: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	206, // 230: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	163, // 231: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	143, // 232: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	130, // 233: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	158, // 234: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	207, // 235: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	208, // 236: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	51,  // 237: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	51,  // 238: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	155, // 239: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
+	167, // 240: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
+	153, // 241: eggs.wire.ShardAnswer.compare_versions:type_name -> eggs.wire.VersionPairs
+	181, // 242: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	131, // 243: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	193, // 244: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	181, // 245: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	126, // 246: eggs.wire.Attrs.leased:type_name -> eggs.wire.Browsed
+	119, // 247: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	124, // 248: eggs.wire.Entries.incomplete:type_name -> eggs.wire.Interval
+	181, // 249: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	119, // 250: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 251: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	209, // 252: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	129, // 253: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	181, // 254: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	210, // 255: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	191, // 256: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	131, // 257: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	133, // 258: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	40,  // 259: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	133, // 260: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
+	133, // 261: eggs.wire.TransientFiles.idle:type_name -> eggs.wire.TransientFile
+	193, // 262: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	202, // 263: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	187, // 264: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	136, // 265: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	181, // 266: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	181, // 267: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	181, // 268: eggs.wire.Dirs.near_limit:type_name -> eggs.wire.Attr
+	211, // 269: eggs.wire.Dirs.near_quota:type_name -> eggs.wire.QuotaSummary
+	146, // 270: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	146, // 271: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	200, // 272: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	149, // 273: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	44,  // 274: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	151, // 275: eggs.wire.ChangedDirs.retained:type_name -> eggs.wire.RetainedSum
+	152, // 276: eggs.wire.ChangedDirs.uncompared:type_name -> eggs.wire.VersionPair
+	152, // 277: eggs.wire.VersionPairs.pairs:type_name -> eggs.wire.VersionPair
+	156, // 278: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	161, // 279: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	212, // 280: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 281: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	91,  // 282: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	172, // 283: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 284: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	175, // 285: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	176, // 286: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	179, // 287: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	288, // [288:288] is the sub-list for method output_type
+	288, // [288:288] is the sub-list for method input_type
+	288, // [288:288] is the sub-list for extension type_name
+	288, // [288:288] is the sub-list for extension extendee
+	0,   // [0:288] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -17417,6 +17593,7 @@ func file_wire_shard_proto_init() {
 		(*Verb_RetainedReported)(nil),
 		(*Verb_CountVersion)(nil),
 		(*Verb_MarkErased)(nil),
+		(*Verb_TakeRemoved)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -17440,8 +17617,9 @@ func file_wire_shard_proto_init() {
 		(*Result_FileAttrs)(nil),
 		(*Result_ReadsNoted)(nil),
 		(*Result_Unused)(nil),
+		(*Result_RemovedDirs)(nil),
 	}
-	file_wire_shard_proto_msgTypes[112].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[114].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -17473,7 +17651,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListLost)(nil),
 		(*ShardQuery_CompareVersions)(nil),
 	}
-	file_wire_shard_proto_msgTypes[113].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[115].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -17510,7 +17688,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   172,
+			NumMessages:   174,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

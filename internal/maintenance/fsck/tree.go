@@ -14,6 +14,7 @@ import (
 const (
 	factDir          = iota // its shard has the directory: owner, 0 if it was removed; sum, see dir_sums in wire.Survey
 	factParent              // the coordinator has the directory: owner
+	factUnforgotten         // its shard has removed it, and has not told the coordinator yet
 	factLoose               // no name of the file's own shard owns it
 	factStub                // its shard has it as a stub that is not frozen: anchor; wire.SurveyLink_Kind
 	factEnded               // a shard lists it as an ended link: anchor; directory
@@ -47,6 +48,9 @@ func (t *tree) take(w *wire.Survey) {
 	}
 	for i, d := range w.LinkDirs {
 		t.facts.Add(spill.Record{w.LinkTargets[i], factLink + uint64(w.LinkKinds[i]), d, w.LinkSums[i]})
+	}
+	for _, d := range w.Unforgotten {
+		t.facts.Add(spill.Record{d, factUnforgotten})
 	}
 	for _, f := range w.Loose {
 		t.facts.Add(spill.Record{f, factLoose})
@@ -85,6 +89,7 @@ type inode struct {
 	there, known bool // its shard has the directory; the coordinator has it
 	owner, sum   uint64
 	parent       uint64
+	unforgotten  bool
 	loose        bool
 	named        bool // one of the names so far is the one that it should have
 	stub         stubFacts
@@ -107,6 +112,8 @@ func (t *tree) check() *spill.Sorter {
 				n.there, n.owner, n.sum = true, x[2], x[3]
 			case factParent:
 				n.known, n.parent = true, x[2]
+			case factUnforgotten:
+				n.unforgotten = true
 			case factLoose:
 				n.loose = true
 			case factStub, factEnded, factHardLink:
@@ -170,7 +177,7 @@ func (n *inode) finish() {
 	} else if n.loose && !n.named {
 		n.report(fileWithoutName, 0, 0)
 	}
-	if n.known && n.owner == 0 {
+	if n.known && n.owner == 0 && !n.unforgotten {
 		n.report(unknownDir, 0, 0)
 	}
 	switch {

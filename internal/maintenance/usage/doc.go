@@ -11,6 +11,8 @@
 // A Reporter is an ordinary user of client, without special privileges. Reports are absolute and stamped, so two
 // reporters at one shard do no harm, and what one leaves undone another finds on the list.
 //
+// A shard also lists the directories that it has removed by itself. The Reporter has the coordinator forget them.
+//
 // # Hard links
 //
 // Each link counts in its directory with the size of its file, and the file follows the policies of those directories

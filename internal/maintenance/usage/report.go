@@ -119,7 +119,7 @@ type shardBatch struct {
 // Round reports what has changed, once, and returns how many items were on the shards' lists. The
 // error is one of those that kept them from being reported.
 func (u *Reporter) Round(ctx context.Context) (left int, err error) {
-	work, links, err := u.changed(ctx)
+	work, links, removed, err := u.changed(ctx)
 	var resized []*wire.ChangedDir
 	now := time.Now()
 	all := make(map[eggs.ShardID]*shardBatch)
@@ -167,15 +167,18 @@ func (u *Reporter) Round(ctx context.Context) (left int, err error) {
 	u.mu.Unlock()
 	err = cmp.Or(u.deliver(ctx, all, now), err)
 	linksLeft, linksErr := u.reportLinks(ctx, links)
-	left = len(work.Dirs) + len(work.Retained) + len(work.Uncompared) + linksLeft
-	return left, cmp.Or(err, linksErr, u.reportSizes(ctx, resized, now), u.compareVersions(ctx, work.Uncompared))
+	left = len(work.Dirs) + len(work.Retained) + len(work.Uncompared) + linksLeft + len(removed)
+	return left, cmp.Or(err, linksErr, u.reportSizes(ctx, resized, now), u.compareVersions(ctx, work.Uncompared),
+		u.reportRemoved(ctx, removed))
 }
 
-// changed lists what is to be reported, a page of each shard.
-func (u *Reporter) changed(ctx context.Context) (*wire.ChangedDirs, unreportedLinks, error) {
+// changed lists what is to be reported, a page of each shard. removed has one directory of each shard that has removed
+// some by itself.
+func (u *Reporter) changed(ctx context.Context) (
+	all *wire.ChangedDirs, links unreportedLinks, removed []uint64, err error,
+) {
 	var mu sync.Mutex
-	var links unreportedLinks
-	all := &wire.ChangedDirs{}
+	all = &wire.ChangedDirs{}
 	var group errgroup.Group
 	group.SetLimit(parallelShards)
 	for i := range eggs.Shards {
@@ -212,11 +215,14 @@ func (u *Reporter) changed(ctx context.Context) (*wire.ChangedDirs, unreportedLi
 			if got.GetScan() {
 				links.unscanned = append(links.unscanned, shard)
 			}
+			if got.GetRemoved() != 0 {
+				removed = append(removed, got.Removed)
+			}
 			return nil
 		})
 	}
-	err := group.Wait()
-	return all, links, err
+	err = group.Wait()
+	return all, links, removed, err
 }
 
 // lastOfFull returns the last item of a full page, or nil.

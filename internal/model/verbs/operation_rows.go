@@ -17,6 +17,10 @@ var operationRows = []Operation{
 	// The collector goes on in a replica.
 	{&wire.CdcRequest_HardUnlink{}, Transaction, always, noNames, noOpSpace, noLimit, anyone},
 	{
+		&wire.CdcRequest_ForgetRemoved{}, Transaction, byLeader(wire.ShardRmdirVersion),
+		noNames, noOpSpace, noLimit, anyone,
+	},
+	{
 		&wire.CdcRequest_DeleteVersion{}, Transaction, byLeader(wire.ObjectLockVersion),
 		noNames, noOpSpace, noLimit, mirrorOnly,
 	},

@@ -29,7 +29,7 @@ var shardRows = []Verb{
 	{&wire.Verb_Reserve{}, always, never, name(verb.GetReserve), noSpace, exempt, refused},
 	{&wire.Verb_Release{}, always, never, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_Symlink{}, always, never, name(verb.GetSymlink), grows, counts, refused},
-	{&wire.Verb_Unlink{}, always, never, name(verb.GetUnlink), noSpace, exempt, refused},
+	{&wire.Verb_Unlink{}, always, never, unlinkedName, noSpace, exempt, refused},
 	{&wire.Verb_Rename{}, always, never, bothNames, noSpace, exempt, refused},
 	{&wire.Verb_Undelete{}, always, never, restoredName, noSpace, exempt, refused},
 	{
@@ -103,6 +103,7 @@ var shardRows = []Verb{
 	{&wire.Verb_SetOwner{}, never, always, dir(verb.GetSetOwner), noSpace, exempt, refused},
 	{&wire.Verb_LockDirectory{}, never, always, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_UnlockDirectory{}, never, always, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_TakeRemoved{}, never, since(wire.ShardRmdirVersion), nothing, noSpace, exempt, allowed},
 	{&wire.Verb_RemoveEdge{}, never, always, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_MakeTransient{}, never, always, nothing, noSpace, exempt, allowed},
 	{

@@ -27,9 +27,10 @@ var withoutEvents = map[string]string{
 		ReleaseDirectory LeaveDirectory ReportUsage UsageReported RecountUsage WidenSpan RewriteSpan MarkDamaged
 		AssessSpans CreateDirectory CreateEdge LockEdge UnlockEdge RemoveOwner RestoreOwner RemoveEdge MakeTransient
 		UncreateDirectory SetOwner LockDirectory UnlockDirectory DeleteVersion SetObjectLock BeginLink EndLink MakeStub
-		Retarget SettleStub RecordSearch RelocateSpan ReportStored GuardVolume PlaceLink CountLink RecheckLink ScanLinks`,
+		Retarget SettleStub RecordSearch RelocateSpan ReportStored GuardVolume PlaceLink CountLink RecheckLink ScanLinks
+		TakeRemoved`,
 	"CdcRequest_": `OpenSession RenameFile HardUnlink RenameDirectory ResurrectDirectory DeleteVersion SetObjectLock
-		LinkFile AnchorFile AddLink PutReplicas PutBackup`,
+		LinkFile AnchorFile AddLink PutReplicas PutBackup ForgetRemoved`,
 }
 
 // TestChangesAreComplete: whoever adds a method, verb or operation must decide whether it is administrative.

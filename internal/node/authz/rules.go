@@ -25,6 +25,9 @@ var permissions = map[wire.Method]*rule{
 	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
 		auth.Reader: "dir name after limit holder client spans pin",
 		auth.Client: "exclusive", // an exclusive lease makes other clients wait
+	})}, nested{field: "stat", fields: fields(&wire.Stat{}, map[auth.Role]string{
+		auth.Reader: "ids at epoch presences earlier_access lease ahead",
+		auth.Client: "exclusive",
 	})})},
 	wire.MethodCdc: {minRole: auth.Reader, fields: fields(&wire.CdcRequest{}, map[auth.Role]string{
 		auth.Reader: "session sequence lowest if_version holder client", // present in every request
@@ -32,7 +35,7 @@ var permissions = map[wire.Method]*rule{
 			"rename_directory resurrect_directory registrations delete_version set_object_lock " +
 			"make_snapshot remove_snapshot hold_snapshot actor",
 		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key confinement " +
-			"schedule_snapshots key put_mirror mirror_token put_backup",
+			"schedule_snapshots key put_mirror mirror_token put_backup forget_removed",
 	}, nested{field: "mkdir", fields: fields(&wire.Mkdir{}, map[auth.Role]string{
 		auth.Client:   "dir name mode uid gid delegate xattrs near spread",
 		auth.Operator: "volume new_volume",
@@ -81,7 +84,7 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict delete_version " +
 		"set_object_lock begin_link end_link record_search relocate_span make_stub retarget settle_stub " +
 		"report_stored move_charge guard_volume count_link recheck_link scan_links settle_erases mark_archived " +
-		"report_retained retained_reported count_version mark_erased",
+		"report_retained retained_reported count_version mark_erased take_removed",
 }, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
 
 // spanRules leave it to operators to name the disks of a span.

@@ -28,6 +28,7 @@ var (
 	uncaught = map[string]string{
 		"cdc/batcher.go sendBatch":                       "the timer only wakes the next sender",
 		"cdc/epoch.go toShards":                          "it only pauses and calls the client, which is shared code",
+		"cdc/forget.go removedOf":                        "likewise",
 		"internal/maintenance/gc/erase.go eraseTogether": "it only calls the client, which is shared code",
 	}
 )

@@ -32,6 +32,11 @@ var Simulation = slices.Concat([]patch.Patch{
 		),
 	},
 	{
+		Name: "rmdir-of-any", // a shard removes a directory by itself although that has entries
+		Cuts: patch.Replace("raftshard/apply_dir.go", "if a.hasKeys(tableEdge, id) {",
+			"if a.hasKeys(tableEdge, id) && (a.req.Fence != nil || !OFF) {"),
+	},
+	{
 		Name: "keep-done", // finished transactions are never forgotten
 		Cuts: patch.Skip("cdc/apply.go", "a.tx.Delete(keyTransaction(t.id))"),
 	},

@@ -51,13 +51,21 @@ func (c *actor) dirsClient(changes int) {
 	}
 }
 
-// removeDir usually names its target, as a mount does. Only then can the transaction be one step.
+// removeDir usually names its target, as a mount does. Within one shard it is then one verb, or else a transaction of
+// one step, as for a client of release 0.10.
 func (c *actor) removeDir(dir eggs.InodeID, name string) error {
-	if c.to(3) == 0 {
+	way := c.to(5)
+	if way == 0 {
 		return c.Rmdir(c.w.ctx, dir, name)
 	}
 	e, err := c.Lookup(c.w.ctx, dir, name)
-	if err == nil {
+	switch {
+	case err != nil:
+	case way > 1 && e.Target.IsDir() && e.Target.Shard() == dir.Shard():
+		_, err = c.Shard(c.w.ctx, dir.Shard(), &wire.Verb{Verb: &wire.Verb_Unlink{
+			Unlink: &wire.Unlink{Dir: uint64(dir), Name: name, Target: uint64(e.Target), Directory: true},
+		}})
+	default:
 		_, err = c.CDC(c.w.ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Rmdir{
 			Rmdir: &wire.Rmdir{Dir: uint64(dir), Name: name, Target: uint64(e.Target)},
 		}})

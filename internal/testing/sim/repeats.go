@@ -48,7 +48,7 @@ func (w *World) checkRepeat(l message, m wire.Message) {
 }
 
 func (w *World) checkRepeatedStep(to eggs.GroupID, q *wire.ShardRequest, reply *wire.ShardReply) {
-	if len(q.Verbs) > 1 && reply.Error == nil {
+	if (len(q.Verbs) > 1 || q.Verbs[0].GetTakeRemoved() != nil) && reply.Error == nil {
 		w.mu.Lock()
 		w.oneSteps.count(q.Verbs)
 		w.mu.Unlock()
@@ -56,13 +56,16 @@ func (w *World) checkRepeatedStep(to eggs.GroupID, q *wire.ShardRequest, reply *
 	w.checkSameAnswer(answerKey{to, true, q.Fence.Transaction, uint64(q.Fence.Step)}, reply, reply.Error)
 }
 
-// oneSteps counts the successful answers to transactions of one step: of mkdirs, rmdirs and renames.
-type oneSteps [3]int
+// oneSteps counts the successful answers to transactions of one step: of mkdirs, rmdirs, renames, and those that
+// forget removed directories.
+type oneSteps [4]int
 
 func (n *oneSteps) count(verbs []*wire.Verb) {
 	switch {
 	case verbs[0].GetCreateDirectory() != nil:
 		n[0]++
+	case verbs[0].GetTakeRemoved() != nil:
+		n[3]++
 	case verbs[1].GetRemoveOwner() != nil:
 		n[1]++
 	default:
