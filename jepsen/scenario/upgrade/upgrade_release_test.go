@@ -148,9 +148,13 @@ func upgradeFrom(t *testing.T, r release) {
 
 	u.quietStep("no node is new")
 	runProgram(t, c, newProgram, "new program")
+	var endRemovals func()
 	for i, name := range []string{"one node is new", "two nodes are new", "all nodes are new"} {
 		if v := protocol(t, c); v != r.protocol {
 			t.Fatalf("the cluster speaks protocol %d, though node %d cannot", v, i+1)
+		}
+		if i == 2 {
+			endRemovals = u.startRemovals()
 		}
 		upgradeNode(t, c, c.Node(i), open.write)
 		if rising := i == 2 && protocol(t, c) < int(wire.MaxVersion); rising {
@@ -164,6 +168,7 @@ func upgradeFrom(t *testing.T, r release) {
 		t.Logf("the cluster went from protocol %d to %d", r.protocol, wire.MaxVersion)
 		u.quietStep("the protocol is new")
 	}
+	endRemovals()
 	open.finish()
 	runProgram(t, c, oldProgram, "old program")
 	u.snapshots()
