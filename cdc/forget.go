@@ -50,14 +50,17 @@ func (a *applier) isRemovedRoot(dir uint64) bool {
 	return found
 }
 
-// dueRoots returns the directories of which an epoch may get snapshots, apart from the root of the cluster.
+// dueRoots returns the directories of which the open epoch may get snapshots, apart from the root of the cluster.
 func (c *CDC) dueRoots(requests []*wire.CdcRequest) (roots []uint64) {
 	for _, r := range requests {
 		roots = append(roots, r.GetMakeSnapshot().GetRoot())
 	}
-	now := c.clock()
+	view := c.group.Local()
+	defer view.Close()
+	opened := eggs.Time(loadState(view).Snapshots.GetOpened())
+	isDue := func(p *wire.ScheduledPeriod) bool { return retention.Due(p) <= opened }
 	for _, s := range c.machine.Catalog().Schedules {
-		if slices.ContainsFunc(s.Periods, func(p *wire.ScheduledPeriod) bool { return retention.Due(p) <= now }) {
+		if slices.ContainsFunc(s.Periods, isDue) && known(view, s.Root) {
 			roots = append(roots, s.Root)
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	"eggsfs/wire"
 )
 
-// tryRmdir defers the removal of a directory that the cache shows as empty. It is one verb, so a recall can flush it
-// whatever waits at the coordinator. b may be nil.
+// tryRmdir defers the removal of a directory that the cache shows as empty, and in which nobody writes a file. It is
+// one verb, so a recall can flush it whatever waits at the coordinator. b may be nil.
 func (b *writeBehind) tryRmdir(ctx context.Context, v *wire.Verb) (deferred bool, err error) {
 	m := v.GetUnlink()
 	dir, target := eggs.InodeID(m.Dir), eggs.InodeID(m.Target)
-	if b == nil || !b.leaseAlone(ctx, b.holder.Load(), target) {
+	if b == nil || b.c.registrations.Uses(target) || !b.leaseAlone(ctx, b.holder.Load(), target) {
 		return false, nil
 	}
 	var after *Attr

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"testing"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -48,6 +49,26 @@ func TestDeferredRmdir(t *testing.T) {
 		wantTree(t, x.wb, x.dir, "back/\nback/inner/")
 		if p, err := x.wb.Policies(bg, inner); err != nil || p.Inline.MaxSize != 77 {
 			t.Errorf("the restored policy is %+v: %v", p.Inline, err)
+		}
+	})
+}
+
+// TestWriterPreventsDeferredRmdir: a file that is being written keeps its directory, although no listing has it.
+func TestWriterPreventsDeferredRmdir(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newWriteBehindTest(t)
+		for _, writer := range []*client.Client{x.wb, x.w.Client()} {
+			dir := x.mkdirBeside(x.dir, "d")
+			put(t, writer, dir, "earlier", nil) // it caches the policies
+			time.Sleep(10 * time.Minute)        // and its registration ends
+			x.ok(x.wb.Unlink(bg, dir, "earlier", 0))
+			wantTree(t, x.wb, x.dir, "d/")
+			w, err := writer.Create(bg, dir, "f", client.CreateOptions{})
+			x.ok(err)
+			wantKind(t, x.wb.Rmdir(bg, x.dir, "d"), eggs.NotEmpty)
+			mustClose(t, w)
+			removeAll(t, x.wb, x.dir, "d")
+			x.ok(x.wb.Sync(bg))
 		}
 	})
 }

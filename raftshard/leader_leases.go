@@ -100,7 +100,7 @@ func (s *Shard) beginChange(t *leaseTable, r *wire.ShardRequest) *leaseChange {
 	c.scope = s.scopeOf(r.Confinement)
 	outside := func(t lease.Touch) bool { return c.scope.excludes(t.Inode) }
 	c.changed = slices.DeleteFunc(c.changed, outside)
-	c.touched = append(slices.Clip(c.changed), slices.DeleteFunc(claimedDirs(r.Verbs), outside)...)
+	c.touched = append(slices.Clip(c.changed), slices.DeleteFunc(claimedDirs(t, r.Verbs), outside)...)
 	noteCreated(t, r)
 	if ids := lease.Inodes(c.touched); s.mayChangeUnsent(r, ids) {
 		c.Change = t.Change(holder, ids)

@@ -149,10 +149,13 @@ func (o *obstacles) add(dir eggs.InodeID, other, self uint64, recall wire.Recall
 // claimedDirs lists the directories in which a request takes a delegation or reserves names. Other holders must flush
 // their write-behind changes first, and get no such lease afterwards. A delegate that returns its delegation waits for
 // nobody: the holder that it would wait for may be waiting for that return.
-func claimedDirs(verbs []*wire.Verb) (all []lease.Touch) {
+//
+// Any other new registration ends only an exclusive lease, whose holder would take the directory for empty.
+func claimedDirs(t *leaseTable, verbs []*wire.Verb) (all []lease.Touch) {
 	for _, v := range verbs {
 		r := v.GetRegister()
-		if r.GetDelegation() == wire.Register_WANT || len(r.GetReserve()) > 0 && r.Delegation != wire.Register_RETURN {
+		excludes := len(r.GetReserve()) > 0 || r.GetCreate() && t.Exclusive(r.Id.GetDir())
+		if r.GetDelegation() == wire.Register_WANT || excludes && r.Delegation != wire.Register_RETURN {
 			all = append(all, lease.Touch{Inode: r.Id.GetDir()})
 		}
 	}
