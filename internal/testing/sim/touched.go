@@ -21,11 +21,12 @@ func (r *replica) checkTouched(data []byte) {
 			asked[lease.Touch{Inode: t.Inode}] = true
 		}
 	}
-	named := map[uint64]bool{} // files that have got a name for which the holders were asked
+	named := map[uint64]bool{} // files that have got or lost a name for which the holders were asked
 	for _, was := range r.store.undo {
 		now, _ := r.store.Get(was.key)
-		if t, changed := touchOf(was.key, was.value, now); changed && was.key[0] == 'e' && now != nil && asked[t] {
+		if t, changed := touchOf(was.key, was.value, now); changed && was.key[0] == 'e' && asked[t] {
 			named[record[raftshard.EdgeRecord](now).Target] = true
+			named[record[raftshard.EdgeRecord](was.value).Target] = true // a request may rename it and then replace it
 		}
 	}
 	seen := map[string]bool{}
