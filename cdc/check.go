@@ -82,7 +82,7 @@ func (c *checker) loops() {
 			if at != dir {
 				parent, ok = c.parentOf(at)
 			}
-			if !ok { // a removed directory may be forgotten after its parent; fsck knows from the shards whether it is one
+			if !ok { // a removed directory may be forgotten after its parent; fsck asks the shards
 				break
 			}
 			mark[at], path, at = walking, append(path, at), parent

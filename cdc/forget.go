@@ -83,7 +83,9 @@ func (e *engine) removedOf(ctx context.Context, dirs []uint64) ([]uint64, error)
 			for some := range slices.Chunk(ids, dirsPerRequest) {
 				e.backoff(epochTurns+uint64(shard), 0)
 				stat := &wire.Stat{Ids: some, Presences: true} // which recalls no lease
-				ans, err := e.c.query(ctx, &wire.ShardQuery{Shard: uint32(shard), Query: &wire.ShardQuery_Stat{Stat: stat}})
+				ans, err := e.c.query(ctx, &wire.ShardQuery{
+					Shard: uint32(shard), Query: &wire.ShardQuery_Stat{Stat: stat},
+				})
 				if err != nil {
 					return err
 				}

@@ -3,6 +3,7 @@ package raftshard
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/statestore"
@@ -221,4 +222,20 @@ func hasPrefix(r statestore.Reader, prefix []byte) (some bool) {
 		return false
 	})
 	return some
+}
+
+// listIDs lists the ids at the end of keys that begin with table and prefix.
+func listIDs(r statestore.Reader, table byte, prefix []byte, afterID uint64, limit int) (ids []uint64, end bool) {
+	p := append([]byte{table}, prefix...)
+	lo := append(slices.Clone(p), key1(0, afterID+1)[1:]...)
+	end = true
+	r.Scan(lo, after(p), false, func(k, _ []byte) bool {
+		if len(ids) == limit {
+			end = false
+			return false
+		}
+		ids = append(ids, u64(k[len(p):]))
+		return true
+	})
+	return ids, end
 }
