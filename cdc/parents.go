@@ -61,8 +61,9 @@ func (a *applier) reserveResurrected(op *wire.ResurrectDirectory, rec *wire.CdcT
 	}
 	parent, there := parentOf(a.tx, op.Target)
 	_, moving := a.tx.Get(keyMoving(op.Target))
+	mayLeaveMap := there && a.m.mayRemove(op.Target, parent) || a.m.mayForget(op.Target)
 	switch {
-	case moving || there && a.m.mayRemove(op.Target, parent) || a.m.mayForget(op.Target):
+	case moving || mayLeaveMap:
 		return refusal(verb, eggs.Busy, op.Target, "", "another transaction works on the directory")
 	case there && a.hides(rec.Request, op.Target):
 		return refusal(verb, eggs.NotExist, op.Target, "", "")

@@ -39,7 +39,7 @@ func (f *file) renewLease(ctx context.Context, locked pagecache.Range) error {
 // unpublished changes, or gives them up. io is held.
 func (f *file) secureLease(ctx context.Context) error {
 	switch s := f.lease.State(); {
-	case s.Superseded && f.isChangeable() && f.lease.Is(leasing.Undecided): // it has begun anew under the same lease
+	case s.Superseded && f.isChangeable() && f.lease.Is(leasing.Undecided): // it has begun again under the same lease
 		return f.transferLease(ctx)
 	case s.Superseded:
 		f.supersede()
